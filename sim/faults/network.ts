@@ -561,7 +561,7 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
     const settings = describeSettings(action.settings);
     return settings.length === 0
       ? faultLabel(
-          msg('fault/link-usual-flag', 'links {arrow} have no overrides', { arrow: arrow(action, nameOf) }),
+          msg('fault/link-usual-flag', 'links {arrow} are back to normal', { arrow: arrow(action, nameOf) }),
           msg('fault/link-usual-short', 'no overrides'),
         )
       : faultLabel(

@@ -129,7 +129,8 @@ function examplesOf(runs: readonly SwarmResult[]): SwarmResult[] {
 
 function newFinding(runs: readonly SwarmResult[], list: ListRun): RunFinding {
   const examples = examplesOf(runs);
-  const { failures, outcome = 'failed' } = examples[0] as SwarmResult;
+  // The terminal names a group after its first run too.
+  const { failures, outcome = 'failed' } = runs[0] as SwarmResult;
   const failure = failures[0] as SwarmResult['failures'][number];
   const { id, headline } = failure;
   const messages = [headline ?? [], messageOf(failure)].flat();

@@ -65,6 +65,8 @@ export interface CopyView {
   readonly version: number;
   /** A few values, by key. The stage has room for one or two. */
   readonly values: Readonly<Record<string, string>>;
+  /** The number of its keys, or a lower bound if counting all is slow (default: that of `values`). */
+  readonly keyCount?: number | undefined;
 }
 
 /** The state of a candidate's election. */

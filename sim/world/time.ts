@@ -230,6 +230,13 @@ export class Scheduler {
       );
   }
 
+  /** Returns the time of each pending event of these kinds, by its `a`. It scans the whole queue. */
+  timesOf(wanted: ReadonlySet<number>): Map<number, number> {
+    const { kinds, times, as } = this;
+    const slots = [...this.heap.subarray(0, this.size)].filter((slot) => wanted.has(kinds[slot] as number));
+    return new Map(slots.map((slot) => [as[slot] as number, times[slot] as number]));
+  }
+
   /**
    * Removes the matching events from the queue and returns them in order. It scans the whole queue, so use it
    * rarely.

@@ -38,7 +38,12 @@ const cases: readonly (readonly [FaultAction, string, string, boolean])[] = [
     'corrupt 1.5 %',
     false,
   ],
-  [{ kind: 'link', ...links, settings: {} }, 'links n1 \u2192 n2 n3 have no overrides', 'no overrides', true],
+  [
+    { kind: 'link', ...links, settings: {} },
+    'links n1 \u2192 n2 n3 are back to normal',
+    'no overrides',
+    true,
+  ],
   [{ kind: 'clog', ...links, forNs: 0 }, 'links n1 \u2192 n2 n3 are unclogged', 'unclog', true],
   [{ kind: 'kill', member: 2 }, 'kill n2', 'kill n2', false],
   [{ kind: 'stop', member: 2 }, 'stop n2', 'stop n2', false],

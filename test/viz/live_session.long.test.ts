@@ -34,7 +34,7 @@ describe('a live run', () => {
     take(session.advance(700 * ms));
     expect(take(session.act([{ kind: 'crash', member: 1, mode: 'drop' }])).done).toBe(1);
     take(session.advance(1300.5 * ms));
-    take(session.step());
+    take(session.advance(Infinity, 'event'));
     take(session.act([{ kind: 'restart', member: 1 }]));
     const last = take(session.advance(1900 * ms));
     const file = session.finish();

@@ -270,6 +270,8 @@ function leaseCard(
   doing: string,
   isActive: boolean,
 ): CardText {
+  // Only the members' views tell whether the lease still exists, and they load after the run.
+  if (model.views === undefined) return { lines: [doing, '\u2026'], isActive, outcome: 'pending' };
   const { text, isGone } = leaseLine(model, client, atNs);
   return { lines: [doing, text], isActive, outcome: isGone ? 'bad' : 'good' };
 }
@@ -310,11 +312,16 @@ export const twoHolders: GoalView = {
     const [one, two] = [first, second].map(({ lane }) => nameOf(model, lane));
     // The recovery phase, which starts with a repair, is no part of the attempt.
     const repairNs = model.flags.find((flag) => flag.kind === 'repair' && flag.atNs > atNs)?.atNs ?? Infinity;
-    const endNs = Math.min(first.toNs, repairNs, model.durationNs);
+    const endNs = Math.min(first.toNs, second.toNs, repairNs, model.durationNs);
     const toNs = Math.max(atNs, endNs - 1);
+    const cause = t`${one} took the lock at ${seconds(first.fromNs)}, and was still working when its lease ended. ${two} then took the lock too.`;
+    const overlap =
+      endNs < Math.min(first.toNs, second.toNs)
+        ? t`Both worked from ${seconds(atNs)} until at least ${seconds(toNs)}.`
+        : t`Both worked from ${seconds(atNs)} to ${seconds(toNs)}.`;
     return {
       headline: t`${one} and ${two} both hold the lock`,
-      text: t`${one} took the lock at ${seconds(first.fromNs)}, and was still working when its lease ended. ${two} then took the lock too. Both worked from ${seconds(atNs)} to ${seconds(toNs)}.`,
+      text: `${cause} ${overlap}`,
       fromNs: atNs,
       toNs,
       lanes: [first.lane, second.lane],

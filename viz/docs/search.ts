@@ -161,7 +161,8 @@ export class DocsSearch {
       if (found.flat().length === 0)
         found[0] = this.index.search(inAllFields(stem), {
           prefix: stem === stems.at(-1),
-          fuzzy: stem.length > 4 && 1,
+          // A typo in a word's ending also keeps the stemmer from removing that ending.
+          fuzzy: stem.length > 7 ? 2 : stem.length > 4 && 1,
         });
       const rarities = found.map(({ length }) => Math.log(1 + this.passages.length / (length + 1)));
       const best = new Map<Match, number>();

@@ -214,7 +214,7 @@ export class Ring {
     const isWide = width > 1.72 * height && width > 540 && (goal === undefined || canvas.isSmall || hasLog);
     const gap = canvas.isSmall ? 4 : 12;
     // A log can do with fewer entries, so that a narrow ring keeps its room.
-    const share = hasLog && width <= 640 ? 0.3 : 0.44;
+    const share = hasLog && width <= 640 ? 0.3 : hasLog && isOwnChoice ? 0.5 : 0.44;
     const tablesWidth = isWide ? share * width : Math.min(width - 2, 820);
     const tables: Table[] = goal === undefined ? [] : [goalTable(instant, goal)];
     let used = tables.reduce((sum, table) => sum + heightOf(canvas, table) + gap, 0);
@@ -224,8 +224,18 @@ export class Ring {
       if (subject !== 'message') return -Infinity;
       return isWide ? 0 : ringHeightMin + (instant.clients.length > 0 ? clientsHeight : 0);
     };
+    const othersHeight = (): number =>
+      focus.subjects.reduce((sum, other) => {
+        const table = other === 'log' ? null : tableOf(instant, other, tablesWidth);
+        return table === null ? sum : sum + heightOf(canvas, table) + gap;
+      }, 0);
     for (const subject of machines.length > detailedMax ? [] : focus.subjects) {
-      const table = tableOf(instant, subject, tablesWidth);
+      const table = tableOf(
+        instant,
+        subject,
+        tablesWidth,
+        subject === 'log' && isOwnChoice && isWide ? height - othersHeight() - gap : 0,
+      );
       if (table === null) continue;
       const needed = used + heightOf(canvas, table) + gap;
       if (needed > height - ringHeightFor(subject)) continue;

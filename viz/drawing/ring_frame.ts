@@ -110,6 +110,8 @@ export interface MachineState {
   readonly isAway: boolean;
   /** Whether its fsync reports success without persisting anything. */
   readonly isDiskLying: boolean;
+  /** Whether none of its syncs completes. */
+  readonly isDiskStalled: boolean;
   readonly view: StageView;
 }
 
@@ -162,7 +164,9 @@ export function machineState(
   const isNow = ({ startNs, endNs }: { startNs: number; endNs: number }): boolean =>
     startNs <= atNs && (atNs < endNs || endNs >= model.durationNs);
   const life = model.lives.get(lane.id);
-  const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.findLast(isNow)];
+  // Only the facts tell whether a span has ended in the last instant, as after an action in a live run.
+  const { status, isDiskLying } = model.facts.stateAt(lane.id, model.facts.eventAt(atNs));
+  const [span, gap] = [life?.roles.findLast(isNow), status === 'up' ? undefined : life?.gaps.findLast(isNow)];
   // In a leaderless system, such as gossip, do not label the machines as followers.
   const hasRoles =
     isEtcdMember(lane) ||
@@ -173,12 +177,19 @@ export function machineState(
   const role =
     span?.role === Role.none || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
   const away = (gap?.isClean === true ? 'stopped' : gap?.kind) ?? (span === undefined ? 'off' : undefined);
+  const lastStall = model.info.faultSchedule.findLast(
+    (each) =>
+      (each.kind === 'diskStall' || each.kind === 'diskRelease') &&
+      each.member === lane.id &&
+      each.atNs <= atNs,
+  );
   return {
     lane,
     state: away ?? role ?? '',
     term: plain === null || plain === 'terms' ? (span?.term ?? 0) : 0,
     isAway: away !== undefined,
-    isDiskLying: life?.lies.some(isNow) === true,
+    isDiskLying,
+    isDiskStalled: lastStall?.kind === 'diskStall',
     view: model.machines.length > detailedMax ? {} : viewAt(model, lane, atNs),
   };
 }

@@ -26,8 +26,8 @@ export function drawMachines(frame: RingFrame): void {
       drawTimer(frame, machine, centre);
       if (machine.view.monitor === undefined) drawVotes(frame, machine, centre);
       else drawMonitor(frame, machine, centre);
-      drawLyingDisk(frame, machine, centre);
-      drawChips(frame, chips, centre);
+      drawDiskFault(frame, machine, centre);
+      drawChips(frame, chips, centre, keysBeyond(frame, machine));
     });
   }
 }
@@ -46,13 +46,7 @@ function drawCircle(frame: RingFrame, machine: MachineState, centre: Point, chip
     stroke,
     'stroke-width': isAway || radius < 20 ? 2 : 2.5,
     ...(isAway && { 'stroke-dasharray': '5 6' }),
-    'aria-label': [
-      `${lane.name}:`,
-      role,
-      termLabel,
-      machine.isDiskLying && t`fsync lies`,
-      ...chips.map(({ text }) => text),
-    ]
+    'aria-label': [`${lane.name}:`, role, termLabel, diskFaultOf(machine), ...chips.map(({ text }) => text)]
       .filter(Boolean)
       .join(' '),
     ...(!frame.isFixed && (plain === null || plain === 'glance')
@@ -184,11 +178,14 @@ function drawVotes(
   canvas.write(text, { x: box.x + 9 + pips * pitch, y }, { size, weight: 600, anchor: 'start' });
 }
 
-/** Marks a lying disk above the machine, or above its votes or its monitor. */
-function drawLyingDisk({ canvas, radius }: RingFrame, machine: MachineState, centre: Point): void {
-  if (!machine.isDiskLying) return;
+const diskFaultOf = ({ isDiskStalled, isDiskLying }: MachineState): string =>
+  isDiskStalled ? t`disk stalled` : isDiskLying ? t`fsync lies` : '';
+
+/** Marks a lying or stalled disk above the machine, or above its votes or its monitor. */
+function drawDiskFault({ canvas, radius }: RingFrame, machine: MachineState, centre: Point): void {
+  const [text, size] = [diskFaultOf(machine), Math.max(11, canvas.font - 2)];
+  if (text === '') return;
   const { palette } = canvas;
-  const [text, size] = [t`fsync lies`, Math.max(11, canvas.font - 2)];
   const isTaken = !machine.isAway && (machine.view.votes ?? machine.view.monitor) !== undefined;
   const width = canvas.chipWidth(text, size);
   const x = Math.max(width / 2 + 1, Math.min(canvas.width - width / 2 - 1, centre.x));
@@ -223,10 +220,21 @@ function drawMonitor(
 
 // --- The chips below a machine
 
+/** Returns the number of a machine's keys that have no chip, or null if its chips are not all its keys. */
+function keysBeyond({ focus, plain }: RingFrame, { view: { data } }: MachineState): number | null {
+  if (data === undefined || plain !== null || focus.keys !== undefined || !focus.subjects.includes('values'))
+    return null;
+  return Math.max(0, (data.keyCount ?? Object.keys(data.values).length) - valueChipsMax);
+}
+
+const valueChipsMax = 2;
+
+/** Draws the chips that fit. If `beyond` is a number, it and the chips left out are counted next to them. */
 function drawChips(
   { canvas, chipsWidth, chipHeight, radius }: RingFrame,
   chips: readonly Chip[],
   centre: Point,
+  beyond: number | null,
 ): void {
   const gap = 3;
   const fits = (some: readonly Chip[], size: number): boolean =>
@@ -243,6 +251,10 @@ function drawChips(
     canvas.chip(all[at] as Chip, { x, y: centre.y + radius - 2, width, height: chipHeight - 1 }, size);
     x += width + gap;
   });
+  const more = beyond === null ? 0 : beyond + chips.length - widths.length;
+  const point = { x: centre.x + radius + rim, y: centre.y + radius - 10 };
+  if (more > 0)
+    canvas.write(`+${more}`, point, { size, fill: canvas.palette.muted, weight: 600, anchor: 'start' });
 }
 
 function chipsOf(frame: RingFrame, machine: MachineState): Chip[] {
@@ -284,7 +296,8 @@ function valueChips(
   const copies = machines.flatMap((each) => (each.lane.group === lane.group ? (each.view.data ?? []) : []));
   const newest = copies.reduce((best, copy) => (copy.version > best.version ? copy : best), own);
   const keys =
-    focus.keys ?? [...new Set([newest, own].flatMap(({ values }) => Object.keys(values)))].slice(0, 2);
+    focus.keys ??
+    [...new Set([newest, own].flatMap(({ values }) => Object.keys(values)))].slice(0, valueChipsMax);
   const { data, vote } = colorsOf(palette);
   const labels = keyLabels(keys);
   const chips = keys.map((key, at): Chip => {

@@ -2,15 +2,18 @@
  * Draws the stage's network: links, the walls of a partition, watch streams and the messages in flight.
  *
  * A message is an arrow that grows from its sender to its receiver, and has a label tied to its head. A
- * response has a hollow head. A dropped message ends in a cross, at the wall if there is one.
+ * response has a hollow head. A dropped message ends in a cross, at the wall if there is one. Outside the
+ * lessons, a message that is dropped, ignored or rejected stays in the picture for a moment, and says so.
  */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
-import { argument, Kind } from '../../sim/trace/kinds.ts';
+import { argument, dropReasons, Kind } from '../../sim/trace/kinds.ts';
 import type { LogEntryView } from '../../sim/trace/machine_view.ts';
 import { describeEntries } from '../model/describe_log.ts';
 import {
+  describeDrop,
+  flightNsOf,
   Group,
   isOwn,
   messageChip,
@@ -254,12 +257,23 @@ const labelledMax = 14;
 export function drawMessages(frame: RingFrame): void {
   const { canvas, model, atNs, plain, places } = frame;
   const { messages } = model;
-  const rows = messagesTouching(messages, atNs, atNs + 1, messagesMax).filter(
+  const recent = messagesTouching(
+    messages,
+    atNs - (frame.isFixed ? 0 : messages.typicalFlightNs),
+    atNs + 1,
+    messagesMax,
+  ).filter(
     (row) =>
       isShown(messages.groups[row], plain) &&
       places.has(messages.from[row] as number) &&
-      places.has(messages.to[row] as number) &&
-      (messages.outcomes[row] === Outcome.inFlight || atNs < visibleEndNs(messages, row)),
+      places.has(messages.to[row] as number),
+  );
+  const fates = new Map(recent.map((row) => [row, fateOf(frame, row)]));
+  const rows = recent.filter(
+    (row) =>
+      messages.outcomes[row] === Outcome.inFlight ||
+      atNs < visibleEndNs(messages, row) ||
+      fates.get(row) !== '',
   );
   const isCalm = rows.filter((row) => messages.groups[row] !== Group.heartbeat).length <= labelledMax;
   const labelled = new Set<string>();
@@ -271,8 +285,13 @@ export function drawMessages(frame: RingFrame): void {
   const labels = rows.flatMap((row) => {
     const [from, to] = [messages.from[row], messages.to[row]] as [number, number];
     const isDimmed = frame.dimmed.has(from) || frame.dimmed.has(to);
-    const text = isCalm ? labelOf(frame, row) : '';
-    const head = canvas.dimming(isDimmed, () => drawMessage(frame, row, text !== '', isCalm));
+    const fate = fates.get(row) ?? '';
+    // The reason is given once, because a broadcast's messages usually share it.
+    const text = !isCalm || labelled.has(fate) ? '' : fate || labelOf(frame, row);
+    if (fate !== '') labelled.add(fate);
+    const head = canvas.dimming(isDimmed, () =>
+      drawMessage(frame, row, text + fate !== '', isCalm, fate !== ''),
+    );
     if (text === '' || labelled.has(`${from} ${to}`)) return [];
     labelled.add(`${from} ${to}`);
     return [{ text, isDimmed, ...head }];
@@ -282,6 +301,24 @@ export function drawMessages(frame: RingFrame): void {
     canvas.dimming(isDimmed, () => canvas.float({ text, fill, stroke }, [centre], aside, radius + 2));
 }
 
+/** Says what has become of a message that was dropped, ignored or rejected by now. Otherwise returns ''. */
+function fateOf({ model: { messages, trace, facts }, atNs, isFixed, plain }: RingFrame, row: number): string {
+  const [end, endNs] = [messages.endEvents[row], messages.endNs[row]] as [number, number];
+  if (isFixed || plain !== null || end < 0 || atNs < endNs) return '';
+  if (messages.outcomes[row] === Outcome.delivered) {
+    const refusal = facts.refusalAt(end);
+    return refusal === null ? '' : refusal.isIgnored ? t`ignored` : t`rejected`;
+  }
+  // One that is dropped as it is sent first flies to the wall. A partition drops heartbeats all the time.
+  const isAtOnce = endNs === messages.sentNs[row];
+  if (isAtOnce && atNs < endNs + 0.75 * flightNsOf(messages, row)) return '';
+  if (messages.groups[row] === Group.heartbeat && trace.arg(end, dropReason) !== dropReasons.indexOf('loss'))
+    return '';
+  return t`dropped: ${describeDrop(trace, end)}`;
+}
+
+const dropReason = argument('drop', 'reason');
+
 /** The head of a message, as its label needs to know it. */
 interface Head {
   readonly centre: Point;
@@ -290,7 +327,13 @@ interface Head {
   readonly color: string;
 }
 
-function drawMessage(frame: RingFrame, row: number, hasLabel: boolean, isCalm: boolean): Head {
+function drawMessage(
+  frame: RingFrame,
+  row: number,
+  hasLabel: boolean,
+  isCalm: boolean,
+  hasFailed: boolean,
+): Head {
   const { canvas, model, atNs, plain, network } = frame;
   const { messages } = model;
   const { palette } = canvas;
@@ -303,12 +346,13 @@ function drawMessage(frame: RingFrame, row: number, hasLabel: boolean, isCalm: b
   const route = new Route(frame, from, to, isOfClient ? 0 : frame.radius > 16 ? frame.radius / 5 : 2);
   const isDropped = messages.outcomes[row] === Outcome.dropped;
   const [blockage, wallX] = [network.blockage(from, to), wallBetween(frame, from, to)];
-  const isWaiting = blockage === 'held' || messages.outcomes[row] === Outcome.inFlight;
-  const flightNs = isWaiting ? messages.typicalFlightNs : visibleEndNs(messages, row) - sentNs;
+  const flightNs = blockage === 'held' ? messages.typicalFlightNs : flightNsOf(messages, row);
   const isStopped = blockage === 'held' || (isDropped && blockage !== undefined);
   const reach =
     wallX !== null && blockage !== undefined ? clamp(route.shareAt(wallX)) : isStopped ? blockedShare : 1;
-  const progress = clamp((atNs - sentNs) / Math.max(1, flightNs));
+  // A message that was dropped on its way stays where it was then.
+  const endNs = messages.endNs[row] as number;
+  const progress = clamp(((hasFailed && endNs > sentNs ? endNs : atNs) - sentNs) / Math.max(1, flightNs));
   const { group, response } = typeOf(messages.types[row] as number, messages.ownTypes);
   const isMinor = !hasLabel && (group === Group.heartbeat || (plain !== null && group === Group.append));
   const color = groupColor(palette, isMinor ? Group.heartbeat : (messages.groups[row] as number));
@@ -324,8 +368,13 @@ function drawMessage(frame: RingFrame, row: number, hasLabel: boolean, isCalm: b
   }
   canvas.add(
     'messages',
-    isDropped && progress > 0.75
-      ? { d: crossAt(centre, 0.4 * size), stroke: palette.faultText, 'stroke-width': size / 6 }
+    hasFailed || (isDropped && progress > 0.75)
+      ? {
+          d: crossAt(centre, 0.4 * size),
+          'data-failed': row,
+          stroke: palette.faultText,
+          'stroke-width': size / 6,
+        }
       : {
           d: route.head(share, size),
           'data-message': row,
@@ -334,7 +383,7 @@ function drawMessage(frame: RingFrame, row: number, hasLabel: boolean, isCalm: b
           'stroke-width': size > 16 ? 2.5 : 1.8,
         },
   );
-  return { centre, radius, aside: route.aside, color };
+  return { centre, radius, aside: route.aside, color: hasFailed ? palette.faultText : color };
 }
 
 const [sendTerm, sendIndex, sendEntries, sendCommit, sendReject] = [

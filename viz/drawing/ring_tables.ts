@@ -2,11 +2,13 @@
  * Draws the stage's tables, which have a heading and one row for each machine: logs, snapshots, leases, the
  * history for watches, the quota and key ranges. A message's fields are laid out as a table too.
  */
+import type { EntryLoss } from '../../sim/trace/facts/losses.ts';
 import type { LogEntryView, LogView } from '../../sim/trace/machine_view.ts';
 import { laneName } from '../model/describe_event.ts';
+import { isOverwrite } from '../model/member_log.ts';
 import { paperMessage } from '../model/paper_messages.ts';
 import { formatCount, t, translated } from '../model/text.ts';
-import { remainingMs, type StageLog } from '../model/views.ts';
+import { logBefore, remainingMs, type StageLog } from '../model/views.ts';
 import { type Attributes, type Box, type RingCanvas, textWidth, tint } from './ring_canvas.ts';
 import { watchProgress } from './ring_clients.ts';
 import { colorsOf, type Instant, type MachineState, type Subject } from './ring_frame.ts';
@@ -20,6 +22,8 @@ export interface Table {
   readonly rows: readonly TableRow[];
   /** Whether the rows are lines of text, which need less height (default false). */
   readonly isText?: boolean;
+  /** The height of a row, with its gap. Default: that of one line. */
+  readonly pitch?: number;
   /** Draws a line of column labels above the rows. */
   readonly drawColumns?: (box: Box) => void;
 }
@@ -30,16 +34,19 @@ interface TableRow {
   readonly draw: (box: Box) => void;
 }
 
-/** Returns the table of a subject, or null if the subject has none or no machine has anything for it. */
-export function tableOf(instant: Instant, subject: Subject, width: number): Table | null {
+/**
+ * Returns the table of a subject, or null if the subject has none or no machine has anything for it. A log
+ * grows into `spareHeight`.
+ */
+export function tableOf(instant: Instant, subject: Subject, width: number, spareHeight = 0): Table | null {
   const make = tables[subject];
-  const table = make?.(instant, width) ?? null;
+  const table = make?.(instant, width, spareHeight) ?? null;
   return table === null || table.rows.length === 0 ? null : table;
 }
 
-const tables: Partial<Record<Subject, (instant: Instant, width: number) => Table>> = {
+const tables: Partial<Record<Subject, (instant: Instant, width: number, spareHeight: number) => Table>> = {
   message: messageFields,
-  log: (instant) => logTable(instant, instant.model.views !== undefined),
+  log: (instant, _, spareHeight) => logTable(instant, instant.model.views !== undefined, spareHeight),
   terms: (instant) => logTable(instant, false),
   snapshots: snapshotTable,
   leases: leaseTable,
@@ -50,10 +57,10 @@ const tables: Partial<Record<Subject, (instant: Instant, width: number) => Table
 
 function metricsOf(
   { isSmall, font }: RingCanvas,
-  { rows, drawColumns, isText = false }: Table,
+  { rows, drawColumns, isText = false, pitch: ownPitch }: Table,
 ): Record<'head' | 'columns' | 'pitch', number> {
   const barPitch = isSmall ? (rows.length > 3 ? 17 : 20) : font + (rows.length > 4 ? 13 : 18);
-  const pitch = isText ? font + 4 : barPitch;
+  const pitch = ownPitch ?? (isText ? font + 4 : barPitch);
   return { head: font + (isSmall ? 6 : 10), columns: drawColumns === undefined ? 0 : font + 2, pitch };
 }
 
@@ -174,6 +181,9 @@ function messageFields({ canvas, model, atNs, focus }: Instant, width: number): 
 /** The logs scroll back to the commit index only if at most this many entries are uncommitted. */
 const waitingMax = 32;
 
+/** The cells of an overwrite are outlined for this long. */
+const overwriteNs = 1_000_000_000;
+
 const lastIndexOf = ({ entries, compactedIndex = 0 }: LogView): number =>
   entries.at(-1)?.index ?? compactedIndex;
 
@@ -208,22 +218,30 @@ const compactedColor = (palette: Palette): string => tint(palette, palette.group
  * An entry is dashed while it is only in memory, outlined once it is on disk, and filled once it is
  * committed. If a log does not say what is on disk, its entries are outlined until they are committed.
  */
-function logTable(instant: Instant, hasCommands: boolean): Table {
-  const { canvas, machines, plain, focus } = instant;
+function logTable(instant: Instant, hasCommands: boolean, spareHeight = 0): Table {
+  const { canvas, machines, plain, focus, model, atNs } = instant;
   const { markedEntry } = focus;
   const { palette, isSmall, font } = canvas;
   const logs = machines.flatMap(({ view }) => view.log ?? []);
   const withLost = logs.map((log) => ({ ...log, entries: [...log.entries, ...(log.lost ?? [])] }));
-  const size = Math.max(11, font - 1);
+  const overwrites = instant.isFixed
+    ? []
+    : (model.losses ?? []).filter((loss) => isOverwrite(loss) && loss.atNs <= atNs);
+  // The logs before an overwrite still count, so that the columns stay in place.
+  const overwritten = overwrites.slice(-machines.length).flatMap((loss) => logBefore(model, loss) ?? []);
+  // A tall cell has its term on one line and its command on another.
+  const tallPitch = Math.min(4.6 * font, (spareHeight - 4 * font) / Math.max(1, machines.length));
+  const isTall = hasCommands && tallPitch >= 3.4 * font;
+  const size = isTall ? font + 2 : Math.max(11, font - 1);
   // The first term of a user's protocol is 1, and not 2 as in etcd.
   const termShift = Number(machines.some(({ lane }) => lane.hasTerms));
   const overflow = plain === null ? 2.4 * size : 0;
   const gridOf = ({ width }: Box): { indexes: number[]; slots: number; pitch: number } => {
-    const wanted = !hasCommands ? 3 * size : plain !== null ? 6 * size : 104;
+    const wanted = !hasCommands ? 3 * size : plain !== null ? 6 * size : isTall ? 5.2 * size : 104;
     const slots = Math.max(1, Math.min(16, Math.floor((width - overflow) / wanted)));
     const indexes =
       markedEntry === undefined
-        ? indexesInSight(withLost, slots, plain !== null)
+        ? indexesInSight([...withLost, ...overwritten], slots, plain !== null)
         : countFrom(Math.max(1, markedEntry - Math.floor(slots / 5)), slots);
     return { indexes, slots, pitch: (width - overflow) / slots };
   };
@@ -249,6 +267,12 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     const [fill, y] = [palette.ink, middleOf(cell)];
     if (!hasCommands)
       return void canvas.write(termText, { x: cell.x + cell.width / 2, y }, { size, fill, weight: 700 });
+    if (isTall) {
+      const [x, widthMax] = [cell.x + cell.width / 2, cell.width - 6];
+      canvas.write(t`term ${termText}`, { x, y: y - 0.62 * size }, { size: size - 2, fill, widthMax });
+      const style = { size, fill, weight: isInternal === true ? 400 : 700, widthMax };
+      return void canvas.write(translated(command), { x, y: y + 0.62 * size }, style);
+    }
     const termWidth =
       plain === null
         ? 5 + canvas.write(termText, { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' })
@@ -266,7 +290,16 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     const point = { x: cell.x + cell.width / 2, y: middleOf(cell) };
     if (hasCommands) canvas.write(t`snapshot`, point, { size, fill: palette.ink, widthMax: cell.width - 4 });
   };
-  const drawLog = (log: StageLog, box: Box): void => {
+  const drawOverwrite = (lane: number, index: number, cell: Box): void => {
+    const isRecent = (loss: EntryLoss): boolean =>
+      loss.lane === lane &&
+      atNs - loss.atNs < overwriteNs &&
+      loss.firstIndex <= index &&
+      index <= loss.lastIndex;
+    if (overwrites.some(isRecent))
+      canvas.add('bars', { ...cell, rx: 5, fill: 'none', stroke: palette.faultText, 'stroke-width': 5 });
+  };
+  const drawLog = ({ log, lane }: { readonly log: StageLog; readonly lane: number }, box: Box): void => {
     const { indexes, slots, pitch } = gridOf(box);
     const [last, y] = [lastIndexOf(log), middleOf(box)];
     const quiet = { size, fill: palette.muted, anchor: 'start' } as const;
@@ -278,6 +311,7 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     for (let at = 0; at < slots; at++) {
       const cell = { ...box, x: box.x + pitch * at, width: pitch - 4 };
       const entry = log.entries.find(({ index }) => index === indexes[at]);
+      drawOverwrite(lane, indexes[at] ?? 0, cell);
       if (entry !== undefined) drawEntry(entry, log, cell);
       else if (isLost(indexes[at])) drawLost(cell);
       else if (plain === null && (indexes[at] as number) <= (log.compactedIndex ?? 0)) drawCompacted(cell);
@@ -288,7 +322,7 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
       canvas.write(`+${more}`, { x: box.x + pitch * slots - 1, y }, { ...quiet, widthMax: overflow + 2 });
   };
   const sample = palette.muted;
-  const rows = machineRows(instant, ({ view }) => view.log, drawLog);
+  const rows = machineRows(instant, ({ view: { log }, lane }) => log && { log, lane: lane.id }, drawLog);
   if (plain !== null) return { title: t`log`, rows };
   return {
     title: isSmall ? t`log` : hasCommands ? t`log: term and command` : t`log: each entry’s term`,
@@ -305,12 +339,13 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
         : []),
     ],
     rows,
+    ...(isTall && { pitch: tallPitch }),
     drawColumns(box) {
       const { indexes, pitch } = gridOf(box);
       indexes.forEach((index, at) => {
         const point = { x: box.x + pitch * (at + 0.5) - 2, y: middleOf(box) };
         const style = index === markedEntry ? { weight: 700 } : { fill: palette.muted };
-        canvas.write(String(index), point, { size: 11, widthMax: pitch - 2, ...style });
+        canvas.write(String(index), point, { size: isTall ? font : 11, widthMax: pitch - 2, ...style });
         if (index !== markedEntry) return;
         const height = box.height + metricsOf(canvas, { title: '', rows }).pitch * rows.length;
         const column = { x: box.x + pitch * at - 2, y: box.y, width: pitch, height };

@@ -7,7 +7,7 @@ export const hasStage = ({ machines }: RunModel): boolean => machines.length > 0
 export class StagePosition {
   /** The virtual time, or null while the timeline is shown instead of the stage. */
   atNs: number | null = null;
-  /** Whether the run is being changed, so that playback must wait. */
+  /** Whether another view or run is being opened, so that playback must wait. */
   isHeld = false;
   private readonly listeners: (() => void)[] = [];
 

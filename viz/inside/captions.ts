@@ -255,7 +255,7 @@ function restoreCaption(last: number, missing: readonly EntryView[]): Caption {
     ? caption(
         ['log', 'wal'],
         t`The WAL restores the Raft log up to entry ${last}`,
-        t`Each record has a checksum. A record that was only partly written is cut off.`,
+        t`Each record has a checksum. A partly written last record is cut off, and other damage stops the member.`,
       )
     : caption(
         ['log', 'wal'],

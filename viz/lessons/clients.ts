@@ -255,7 +255,7 @@ export const leaseExpiry: Lesson = {
       text: 'c2 creates the key, in a transaction that requires its absence. c1 still runs.',
       question: {
         prompt: 'How long may c1 trust its lock?',
-        choices: ['Until told otherwise', 'One TTL after renewing', 'Until it releases the lock'],
+        choices: ['Until told otherwise', 'One TTL from sending a renewal', 'Until it releases the lock'],
         right: 1,
       },
       reveal: itsReturn,
@@ -324,7 +324,7 @@ export const quotaAlarm: Lesson = {
       },
       reveal: itsReturn,
       outcome: 'The read succeeds',
-      answer: 'Reads need no space, and deletes and compactions are needed to recover.',
+      answer: 'Reads need no space. Deletes and compactions stay allowed, so that the cluster can recover.',
       assert: {
         claim: 'The read succeeded.',
         holds: ({ run, shown }) => operationOf(run, shown)?.status === Status.ok,

@@ -77,7 +77,7 @@ export const logConflict: Lesson = {
       reveal: onItsLane(event('commit', (run, at) => arg(run, at, 'commit', 'index') > contestedIndex(run))),
       outcome: ({ run }) => t`The logs differ from entry ${contestedIndex(run)}`,
       answer:
-        'It commits two entries of its own term. Now the logs *conflict*: one index has different terms.',
+        'It commits two entries of its own term. Now the logs *conflict*: one index has different terms. The old leader hears no majority, so etcd’s CheckQuorum makes it step down.',
       assert: {
         claim: 'The old leader has an entry of term 2 where the other two have one of the new term.',
         holds: ({ run, shown }) =>
@@ -94,7 +94,11 @@ export const logConflict: Lesson = {
         t`The new leader has crashed. ${firstLeader(run)} is back, and requests a vote with the longest log.`,
       question: {
         prompt: ({ run, at }) => t`Does ${laneNameAt(run, at)} grant it?`,
-        choices: ['Yes: that log is longer', 'Yes: it has not voted yet', 'No: its last term is older'],
+        choices: [
+          'Yes: that log is longer',
+          'Yes: that request has a higher term',
+          'No: that log ends in an older term',
+        ],
         right: 2,
       },
       reveal: sent('MsgVoteResp'),
@@ -183,14 +187,14 @@ export const figure8: Lesson = {
   ],
   steps: [
     {
-      title: 'An entry on two of five',
+      title: 'Blocked appends',
       waits: 'the leader’s appends to be blocked',
       when: injected('partition'),
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`Links marked “partly blocked” drop appends. So entry ${contestedIndex(run)} from ${nameOf(run, firstLeaderAt(run, at))} reaches only one follower.`,
+        t`Links marked “partly blocked” drop appends. So entry ${contestedIndex(run)} from ${nameOf(run, firstLeaderAt(run, at))} will reach only one follower.`,
       question: {
-        prompt: 'Is it committed?',
+        prompt: 'Will that commit it?',
         choices: ['Yes: the leader has it', 'No: that takes three', 'Yes, once both sync it'],
         right: 1,
       },

@@ -389,7 +389,7 @@ const majority: Lesson = {
       },
       reveal: returnedAnd(copied(1, 3)),
       answer:
-        'A change counts when more than half of all machines have it. That is a *majority*: two of three, or three of five.',
+        'A change counts only when more than half of all machines have it. That is a *majority*: two of three, or three of five.',
       assert: {
         claim: 'Three of five machines were alive. They stored it, and c1 received “done”.',
         holds: ({ run, at, shown }) =>

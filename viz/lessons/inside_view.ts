@@ -47,6 +47,9 @@ const lessonStepsMax = 3000;
 /** A lesson plays faster than the view's own playback, and at most this many steps at a time. */
 const [lessonSpeed, playedStepsMax] = [2, 14];
 
+/** The most steps that are played on the way to a question. */
+const leadStepsMax = 4;
+
 const timeOf = (run: RunModel, event: number): number => run.trace.timesNs[event] as number;
 
 /** Returns the request for the recording that covers all of a lesson's steps in one run. */
@@ -132,7 +135,9 @@ function insideView(plan: InsidePlan, lesson: Lesson): (scenes: readonly Scene[]
       const recorded = await recordingOf(scene);
       if (call !== calls) return;
       const target = stopsOf(recorded.recording.steps, scene, stops)[Number(isAnswered)] as number;
-      const isPlayed = rested >= 0 && rested < target && !prefersReducedMotion();
+      // The question waits for its picture, so a long way there is skipped.
+      const isNear = isAnswered || target - rested <= leadStepsMax;
+      const isPlayed = rested >= 0 && rested < target && isNear && !prefersReducedMotion();
       const [, , subject] = stops;
       const { title, outcome = title } = lesson.steps[step] as LessonStep;
       const headline = renderText(isAnswered ? outcome : title, scene);
@@ -147,8 +152,6 @@ function insideView(plan: InsidePlan, lesson: Lesson): (scenes: readonly Scene[]
     };
     return {
       element: view.element,
-      // `play` shows the error.
-      load: async (step) => void (await Promise.allSettled([recordingOf(scenes[step] as Scene)])),
       play: (step, isAnswered) => play(step, isAnswered).catch((error: unknown) => view.showError(error)),
     };
   };

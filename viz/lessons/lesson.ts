@@ -105,8 +105,6 @@ export interface LessonStep {
 /** A picture that a lesson shows instead of the stage. */
 export interface LessonView {
   readonly element: HTMLElement;
-  /** Resolves once the picture of a step (counted from 0) can be drawn, or has failed to load. */
-  load(step: number): Promise<void>;
   /**
    * Plays up to the question of a step (counted from 0), or up to its answer if `isAnswered`. Resolves when
    * the picture rests, or when another call interrupts this one. A repeated call skips the animation.

@@ -85,7 +85,7 @@ export const replication: Lesson = {
       camera: { beforeMs: 40, afterMs: 6 },
       shows: logAndMessage,
       terms: ['A follower *acknowledges* (ack) an entry once it has synced it.'],
-      text: 'Only one follower has acknowledged the entry.',
+      text: 'The leader has synced the entry, and one follower has acknowledged it.',
       question: {
         prompt: 'Is it committed?',
         choices: [

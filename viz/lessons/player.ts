@@ -193,6 +193,7 @@ export class LessonPlayer {
   }
 
   private startOver(): void {
+    if (!confirm(t`Clear your answers to this lesson?`)) return;
     clearProgress(this.lesson);
     this.revealed.clear();
     this.go({ step: 0, settings: null });
@@ -277,7 +278,11 @@ export class LessonPlayer {
       this.panel.render({ step, chosen: null, arrived: true }, undefined);
       if (!keepsWindow) parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
       // In a beginner lesson, leave the animation at the event that the last step revealed.
-      if (this.lesson.plain !== undefined) parts.session.select(this.scenes.at(-1)?.shown ?? -1);
+      const last = this.scenes.at(-1);
+      if (this.lesson.plain !== undefined) parts.session.select(last?.shown ?? -1);
+      // A link to the summary shows the same picture as the way through the steps.
+      else if (!keepsWindow && this.view === null && this.sessions.every(({ selected }) => selected < 0))
+        this.sessions.find(({ model }) => model === last?.run)?.select(last?.shown ?? -1);
       return;
     }
     parts.page.classList.remove('lesson-over');
@@ -295,8 +300,7 @@ export class LessonPlayer {
     // Clear the ARIA live region. Otherwise a screen reader would announce the selected operation's result,
     // which can give away the answer.
     parts.announce('');
-    void this.view?.play(step, false);
-    void Promise.all([curtain.moveTo(atNs, startNs), this.view?.load(step)]).then(() => {
+    void Promise.all([curtain.moveTo(atNs, startNs), this.view?.play(step, false)]).then(() => {
       if (this.place.step !== step || this.place.isInExperiment === true || this.curtain !== curtain) return;
       if (!this.place.arrived) {
         this.place = { ...this.place, arrived: true };
@@ -484,6 +488,12 @@ class LessonPanel {
     element.style.scrollPaddingTop = `${head.offsetHeight}px`;
     const wanted = element.querySelector('.lesson-answer') ?? element.querySelector('.lesson-question');
     wanted?.scrollIntoView({ block: 'nearest' });
+    // If the answer has pushed its question out of view, it repeats it.
+    const prompt = element.querySelector('legend');
+    if (wanted?.matches('.lesson-answer') !== true || prompt === null) return;
+    if (prompt.getBoundingClientRect().top >= head.getBoundingClientRect().bottom - 1) return;
+    wanted.prepend(h('p', { class: 'lesson-asked', 'aria-hidden': 'true' }, prompt.textContent));
+    wanted.scrollIntoView({ block: 'nearest' });
   }
 
   /** Returns the lesson's title and the buttons that lead to its parts. They stay in view when it scrolls. */

@@ -6,6 +6,8 @@ import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
   arg,
+  becomes,
+  between,
   count,
   event,
   type EventFinder,
@@ -146,7 +148,7 @@ export const writeAheadLog = playedInside(walPlan, {
       waits: 'the power to fail',
       when: event('crash'),
       camera,
-      text: 'The power fails while n1 writes entry 12. Only some of its sectors reach the disk: the record is *torn*.',
+      text: 'The power fails while n1 writes entry 12. Some of its sectors on the disk are still zero: the record is *torn*.',
       question: {
         prompt: 'What does the restart do?',
         choices: ['It applies the remains', 'It drops the record', 'It gives up'],
@@ -155,7 +157,7 @@ export const writeAheadLog = playedInside(walPlan, {
       reveal: event('recovered'),
       outcome: 'The torn record is cut off',
       answer:
-        'The record’s *checksum* (crc) does not match its bytes, so n1 cuts it off. That is safe: c1 never got a response.',
+        'Its *checksum* (crc) is wrong, and a zeroed sector in the last file shows that it was never synced. So n1 cuts it off. Other damage, like a flipped bit, stops n1.',
       assert: {
         claim: 'The member shortened its WAL, and recovered 11 entries.',
         holds: (scene) =>
@@ -168,7 +170,7 @@ export const writeAheadLog = playedInside(walPlan, {
       waits: 'a third put',
       when: thereafter(request, response),
       camera,
-      text: 'n1 has acknowledged put z = yak, entry 13. The power fails before it saves the batch.',
+      text: 'A new term’s no-op took index 12. n1 has acknowledged put z = yak, entry 13. The power fails before it saves the batch.',
       question: {
         prompt: 'Is z in the backend afterwards?',
         choices: ['Yes: it was acknowledged', 'Yes, but torn', 'No: the batch is gone'],
@@ -189,25 +191,27 @@ export const writeAheadLog = playedInside(walPlan, {
       camera,
       text: 'The WAL was synced before the response, so it still has entry 13.',
       question: {
-        prompt: 'Which entries does n1 apply now?',
+        prompt: 'Which entries does n1 apply at once?',
         choices: [
           'All of them, from the start',
-          'Those after the consistent index',
-          'None: c1 must send it again',
+          'New ones known to be committed',
+          'All after the consistent index',
         ],
         right: 1,
       },
       reveal: event('apply', (run, at) => arg(run, at, 'apply', 'index') === 13),
       outcome: 'The WAL brings z back',
-      answer:
-        'It skips the entries up to 11, which would otherwise take effect twice. Entry 13 brings z = yak back.',
+      answer: ({ run, at, shown }) =>
+        t`It skips the entries up to 11, and applies 12. The commit index 13 was never synced, so entry 13 waits for an election. It brings z back ${between(run, at, shown)} later.`,
       assert: {
-        claim: 'After the restart, the member applied entries 12 and 13 and no earlier one.',
-        holds: (scene) => during(scene, event('apply')) === 2,
+        claim: 'The member applied entry 12 before its election, entry 13 after it, and no earlier one.',
+        holds: (scene) =>
+          during(scene, event('apply')) === 2 &&
+          count(scene.run, event('apply'), becomes('leader')(scene.run, scene.at), scene.shown) === 1,
       },
     },
   ],
-  end: 'A member syncs the WAL before it responds, and lets the backend lag behind. After a crash, checksums find a torn record, and the consistent index tells which entries to apply again.',
+  end: 'A member syncs the WAL before it responds, and lets the backend lag behind. After a crash, it cuts off only a torn record, and applies the committed entries after the consistent index.',
 });
 
 // --- Lesson: MVCC
@@ -223,8 +227,8 @@ const mvccPlan: InsidePlan = {
   revisions: { last: 7 },
   stops: [
     ['request', 'metaSynced', ['index']],
-    ['request', 'lookup', ['api', 'index']],
-    ['request', 'metaSynced', ['index']],
+    ['request', 'lookup', ['db', 'index']],
+    ['request', 'metaSynced', ['db']],
     ['request', 'metaSynced', ['db']],
     ['request', 'response', ['api']],
     ['request', 'defragRename', ['db']],

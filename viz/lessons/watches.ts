@@ -116,7 +116,7 @@ export const watchResume: Lesson = {
       reveal: receives(2),
       outcome: ({ run, shown }) => t`c2 catches up to revision ${revision(run, shown)}`,
       answer: ({ run, shown }) =>
-        t`It gets ${arg(run, shown, 'watched', 'count')} changes in one batch, up to revision ${revision(run, shown)}. Every member keeps that history. After a compaction, c2 would get an error instead.`,
+        t`It gets ${arg(run, shown, 'watched', 'count')} changes in one batch, up to revision ${revision(run, shown)}. Every member keeps that history. Had a compaction discarded it, c2 would get an error.`,
       assert: {
         claim: 'c2 received exactly as many changes as there were revisions, with no gaps and no duplicates.',
         holds: ({ run, shown }) =>

@@ -16,6 +16,8 @@ import type { MenuAction, LifeState, Target } from './acts.ts';
 export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | null;
 
 const besidePx = 16;
+/** A menu with more entries than this has several columns, where the screen is wide enough. */
+const columnEntriesMax = 16;
 
 /** The contents and the place of a menu. */
 export interface MenuRequest {
@@ -25,6 +27,8 @@ export interface MenuRequest {
   readonly when: string;
   /** A description of the target, shown above the entries. */
   readonly contents?: HTMLElement;
+  /** Entries that the user checks before choosing an action. They leave the menu open. */
+  readonly checks?: readonly { readonly label: string; readonly set: (isChecked: boolean) => void }[];
   readonly acts: readonly MenuAction[];
   /** Entries that open another menu. */
   readonly more: readonly { readonly label: string; readonly open: () => void }[];
@@ -38,6 +42,7 @@ export interface MenuRequest {
 export class ActMenu {
   readonly element = h('div', { class: 'act-menu', role: 'menu', tabindex: -1, hidden: true });
   private items: HTMLElement[] = [];
+  private readonly when = h('span', {});
   private before: Element | null = null;
   private readonly outside = (event: Event): void => {
     if (event.target instanceof Node && !this.element.contains(event.target)) this.close(false);
@@ -52,12 +57,35 @@ export class ActMenu {
     if (element.hidden) this.before = document.activeElement;
     element.setAttribute('aria-label', t`Actions for ${request.name}, ${request.when}`);
     this.items = [];
-    const head = h('div', { class: 'act-head' }, h('strong', {}, request.name), h('span', {}, request.when));
-    replaceChildren(element, head, request.contents, ...this.groups(request));
+    const head = h('div', { class: 'act-head' }, h('strong', {}, request.name), this.when);
+    this.setWhen(request.when);
+    const checks = (request.checks ?? []).map(({ label, set }) => this.check(label, set));
+    replaceChildren(element, head, request.contents, ...checks, ...this.groups(request));
+    element.classList.toggle('is-long', this.items.length > columnEntriesMax);
     element.hidden = false;
     this.place(request.at);
     (this.items[0] ?? element).focus();
     addEventListener('pointerdown', this.outside, true);
+  }
+
+  /** Changes the time that the menu states. */
+  setWhen(when: string): void {
+    this.when.textContent = when;
+  }
+
+  private check(label: string, set: (isChecked: boolean) => void): HTMLElement {
+    const item = h(
+      'button',
+      { type: 'button', role: 'menuitemcheckbox', 'aria-checked': 'false', tabindex: -1 },
+      label,
+    );
+    item.addEventListener('click', () => {
+      const isChecked = item.ariaChecked !== 'true';
+      item.ariaChecked = String(isChecked);
+      set(isChecked);
+    });
+    this.items.push(item);
+    return item;
   }
 
   private groups({ acts, more, choose }: MenuRequest): HTMLElement[] {
@@ -181,8 +209,8 @@ export function laneTarget(model: RunModel, lane: LaneId, atNs: number): Target 
 }
 
 function lifeAt(model: RunModel, member: number, atNs: number): LifeState {
-  const gap = model.lives.get(member)?.gaps.find(({ startNs, endNs }) => startNs <= atNs && endNs >= atNs);
-  return gap?.kind ?? 'up';
+  const { status } = model.facts.stateAt(member, model.facts.eventAt(atNs));
+  return status === 'notStarted' ? 'up' : status;
 }
 
 /**

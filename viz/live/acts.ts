@@ -26,6 +26,11 @@ export interface MenuAction {
    * then built from the form, and `actions` holds only an example request.
    */
   readonly form?: CallStart;
+  /**
+   * If set, the entry states an intent, and `actions` holds only an example. To `elect` a member takes several
+   * steps of a live run (elect.ts). For `replicate`, the user first chooses the followers.
+   */
+  readonly intent?: 'elect' | 'replicate';
 }
 
 /** The initial values of the request form. */
@@ -69,11 +74,13 @@ export interface MomentFacts {
   readonly leaders: readonly number[];
   /** The messages in flight that a fault can name. */
   readonly inFlight: readonly MessageChoice[];
+  /** The machines whose fsync lies. */
+  readonly lyingDisks: readonly number[];
   /** The faults so far. */
   readonly faults: readonly ScheduledFault[];
 }
 
-const atStart: MomentFacts = { leaders: [], inFlight: [], faults: [] };
+const atStart: MomentFacts = { leaders: [], inFlight: [], lyingDisks: [], faults: [] };
 
 export function shapeOf(lanes: readonly Lane[]): ClusterShape {
   const of = (matches: (lane: Lane) => boolean): number[] => lanes.filter(matches).map((lane) => lane.id);
@@ -162,6 +169,8 @@ function allActsOn(target: Target, shape: ClusterShape, facts: MomentFacts): rea
   const own = inOrder([
     ...actsWith(target).filter(({ id }) => id !== 'time-out' || !isLeader),
     ...(isLeader ? crashBeforeSends(member, facts) : []),
+    ...(facts.lyingDisks.includes(member) ? [endOfLie(member)] : []),
+    ...(shape.etcdMembers.length > 1 && target.life !== 'paused' ? [intentOf(member, isLeader, shape)] : []),
   ]);
   const isProcess = ({ group }: MenuAction): boolean => group === 'Process';
   return [
@@ -170,6 +179,33 @@ function allActsOn(target: Target, shape: ClusterShape, facts: MomentFacts): rea
     ...partitionActs(member, shape),
     ...own.filter((act) => !isProcess(act)),
   ];
+}
+
+function endOfLie(member: number): MenuAction {
+  const actions = [{ kind: 'diskFaults', member, faults: {} } as const];
+  return { id: 'honest', label: t`end the lie: fsync persists again`, group: 'Disk', actions };
+}
+
+function intentOf(member: number, isLeader: boolean, shape: ClusterShape): MenuAction {
+  const group = 'Process';
+  if (!isLeader) {
+    const actions = [{ kind: 'electionTimeout', member } as FaultAction];
+    return { id: 'elect', label: t`elect this member`, group, actions, intent: 'elect' };
+  }
+  const actions = replicateOnly(member, [], shape);
+  return { id: 'replicate', label: t`replicate only to \u2026`, group, actions, intent: 'replicate' };
+}
+
+/** Returns the faults after which a leader's entries reach only `followers`. Its heartbeats still reach all. */
+export function replicateOnly(
+  leader: number,
+  followers: readonly number[],
+  { etcdMembers }: ClusterShape,
+): FaultAction[] {
+  const others = etcdMembers.filter((member) => member !== leader && !followers.includes(member));
+  const open: FaultAction = { kind: 'release', from: [leader], to: followers };
+  const block: FaultAction = { kind: 'partition', from: [leader], to: others, only: ['MsgApp', 'MsgSnap'] };
+  return [...(followers.length > 0 ? [open] : []), ...(others.length > 0 ? [block] : [])];
 }
 
 /**
@@ -192,18 +228,27 @@ export const dropOf = (choice: MessageChoice): FaultAction =>
 /** The group with which a machine's or client's menu starts. The stage's short menu has only this one. */
 export const commonGroup = translatable('Common actions');
 
-const commonMax = 6;
-
 /** The candidates for that group, commonest first. */
 const commonIds: Readonly<Record<LifeState | 'client', readonly string[]>> = {
   client: ['call-put', 'call-get', 'cut-off', 'heal-links'],
-  up: ['power', 'unsent', 'isolate', 'pause', 'time-out', 'heal-links', 'call-put', 'call-get'],
+  up: [
+    'power',
+    'unsent',
+    'elect',
+    'replicate',
+    'isolate',
+    'pause',
+    'time-out',
+    'heal-links',
+    'honest',
+    'call-put',
+  ],
   paused: ['resume', 'power', 'isolate', 'heal-links', 'call-put', 'call-get'],
-  down: ['restart', 'isolate', 'heal-links'],
+  down: ['restart', 'elect', 'isolate', 'heal-links', 'honest'],
 };
 
 function commonFirst(all: readonly MenuAction[], ids: readonly string[]): MenuAction[] {
-  const common = ids.flatMap((id) => all.filter((act) => act.id === id)).slice(0, commonMax);
+  const common = ids.flatMap((id) => all.filter((act) => act.id === id));
   return [
     ...common.map((act) => ({ ...act, group: commonGroup })),
     ...all.filter((act) => !common.includes(act)),

@@ -1,12 +1,12 @@
 /**
- * Client requests that the user sends by hand. This module opens the request form, injects the request into
- * the run, and lists the results below the live run's control bar.
+ * Client requests that the user sends by hand. This module opens the request form, and lists the results below the live run's control bar.
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type FaultAction } from '../../sim/faults/schedule.ts';
 import { argument, Kind, type WatchedChange } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
+import { isSuccessfulGet } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { lowerBound } from '../model/trace.ts';
 import { translatable, t, translated, translatedMessage } from '../model/text.ts';
@@ -26,12 +26,10 @@ interface ClientCallsHost {
   /** The run, if it is live. */
   readonly live: LiveRun | undefined;
   readonly position: StagePosition;
-  /** Injects a request at `atNs`. Resolves to true if it has gone into a live run. */
-  readonly act: (actions: readonly FaultAction[], target: string, atNs: number) => Promise<boolean>;
   readonly showError: (description: string) => void;
 }
 
-/** Sends client requests that the user composes in a form. */
+/** The form in which the user composes a client request. */
 export class ClientCalls {
   /** The container for the lazily loaded form. */
   readonly element = h('div', {});
@@ -42,14 +40,14 @@ export class ClientCalls {
     this.host = host;
   }
 
-  /** Opens the form for a request that is sent at `atNs`. */
-  open(start: CallStart, shape: ClusterShape, atNs: number): void {
+  /** Opens the form for a request that is sent at `atNs`, and passes the request to `send`. */
+  open(start: CallStart, shape: ClusterShape, atNs: number, send: (request: CallRequest) => void): void {
     const { live, position } = this.host;
     const when = t`At ${formatVirtualTime(atNs)}`;
     // The stage stays where it is, so that the user can follow the request.
     const canWait = live?.running === false && position.atNs === null;
     this.form()
-      .then((form) => form.open(start, shape, when, canWait, (request) => void this.call(request, atNs)))
+      .then((form) => form.open(start, shape, when, canWait, send))
       .catch((error: unknown) => this.host.showError(t`Could not load the request form: ${String(error)}`));
   }
 
@@ -68,15 +66,15 @@ export class ClientCalls {
     this.element.append(this.dialog.element);
     return this.dialog;
   }
+}
 
-  private async call({ action, waitForResponse }: CallRequest, atNs: number): Promise<void> {
-    const { live, act } = this.host;
-    const isSent = await act([action], `c${action.client}`, atNs);
-    // A watch has no final response to wait for.
-    if (live === undefined || !isSent || !waitForResponse || action.request.kind === 'watch') return;
-    const event = lastManualCall(live.model);
+/** Advances a live run until the user's latest request has its response. */
+export async function untilResponse(live: LiveRun): Promise<void> {
+  const event = lastManualCall(live.model);
+  const action = JSON.parse(live.model.trace.text(event, 0)) as CallAction;
+  // A watch has no final response to wait for.
+  if (action.request.kind !== 'watch')
     await live.until((model) => resultOf(model, event, action, Infinity).state !== 'open', responseNsMax);
-  }
 }
 
 type CallAction = Extract<FaultAction, { kind: 'call' }>;
@@ -93,6 +91,7 @@ interface CallResult {
   readonly state: 'open' | 'ok' | 'failed';
 }
 
+const returnRevision = argument('return', 'revision');
 const watchNumber = argument('watched', 'watch');
 const watchCount = argument('watched', 'count');
 const watchText = argument('watched', 'text');
@@ -135,7 +134,13 @@ function resultOf(model: RunModel, event: number, action: CallAction, events: nu
   if (returnEvent < 0 || returnEvent >= events)
     return { event: invokeEvent, description, result: t`no response yet`, state: 'open' };
   const took = formatShortDuration(endNs - startNs);
-  const result = t`${translated(operation.result)}, after ${took}`;
+  const revision = model.trace.arg(returnEvent, returnRevision);
+  const isMissing = isSuccessfulGet(operation) && (operation.response['value'] ?? null) === null;
+  const outcome = isMissing ? t`no such key` : translated(operation.result);
+  const result =
+    status === 0 && revision > 0
+      ? t`${outcome}, revision ${revision}, after ${took}`
+      : t`${outcome}, after ${took}`;
   return { event: returnEvent, description, result, state: status === 0 ? 'ok' : 'failed' };
 }
 

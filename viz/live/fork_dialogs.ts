@@ -61,8 +61,15 @@ export class ForksDialog {
       ...(branches === null ? [] : [this.tree(whyNot !== null)]),
       ...(underway === null
         ? []
-        : [h('p', { class: 'quiet' }, t`${underway.name} is live. Finish it to add it to this list.`)]),
+        : [
+            h(
+              'p',
+              { class: 'quiet' },
+              t`The run that is shown is still live. Finish it to add it to this list.`,
+            ),
+          ]),
       ...(branches === null || underway !== null || whyNot !== null ? [] : this.faultList(branches.shown)),
+      ...(underway === null ? commandOf(branches?.shown.run) : []),
       underway === null ? this.comparing(branches?.shown ?? null, whyNot) : null,
       h('h3', {}, t`Save as`),
       this.saving(),
@@ -224,6 +231,17 @@ export class ForkDialog {
     this.element.showModal();
     field.select();
   }
+}
+
+function commandOf({ command }: Pick<LoadedRun, 'command'> = {}): Child[] {
+  if (command === undefined) return [];
+  return [
+    h('h3', {}, t`The same fork on the command line`),
+    h('pre', { class: 'fork-command' }, command),
+    command.includes('.detcd ')
+      ? h('p', { class: 'quiet' }, t`First save the trace of the run that was forked.`)
+      : null,
+  ];
 }
 
 function verdictLabel(name: VerdictName): HTMLElement {

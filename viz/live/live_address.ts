@@ -13,6 +13,7 @@ import { type AddressedView, pageAddress, type ViewParams } from '../model/addre
 import { pack, unpack } from '../model/run_link.ts';
 import { linkParams } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
+import { handoverToPage } from './handover.ts';
 import type { Injection, LiveRun } from './live_run.ts';
 import { hasStage, type StagePosition } from '../drawing/stage_position.ts';
 
@@ -41,6 +42,17 @@ export function linkedNowNs(params: URLSearchParams, endNs = Number.MAX_SAFE_INT
   return pageAddress.valuesOf(params).whole('now', 0, endNs) ?? null;
 }
 
+/** After a reload, brings the address and `params` up to the state that the page had. */
+export async function resumeAddress(params: URLSearchParams): Promise<void> {
+  const snapshot = handoverToPage()?.snapshot;
+  if (!snapshot) return;
+  const changes = { acts: await packInjections(snapshot.injections), now: String(snapshot.nowNs) };
+  pageAddress.set(changes);
+  params.set('now', changes.now);
+  if (changes.acts === null) params.delete('acts');
+  else params.set('acts', changes.acts);
+}
+
 /** Whether the address of a live run opens the stage. It does unless it is about the lanes. */
 export function opensOnStage(params: URLSearchParams): boolean {
   return params.has('stage') || !params.has('lanes');
@@ -65,6 +77,7 @@ export class LiveAddress implements AddressedView {
   /** The moment and the view that were last reported. */
   private shown: string;
   private followedMs = performance.now();
+  private packing: Promise<void> = Promise.resolve();
 
   /** Binds the run to the address until `closed` aborts, and puts the stage at the address's moment. */
   constructor(run: AddressedRun, closed: AbortSignal) {
@@ -81,7 +94,7 @@ export class LiveAddress implements AddressedView {
     position.onMove(() => closed.aborted || this.followMoment());
     session.onChange((change) => change === 'lanes' && pageAddress.update());
     live.onChange((change) => {
-      if (change === 'state') void this.followInjections(closed);
+      if (change === 'state') this.followInjections(closed);
       else if (position.atNs === null) this.followMoment();
     }, closed);
   }
@@ -100,11 +113,11 @@ export class LiveAddress implements AddressedView {
     if (params.get('acts') !== this.acts || params.get('now') !== String(this.nowNs)) this.run.reopen();
   }
 
-  /** Leaves the run in the current entry of the history, and starts a new entry. */
-  pushEntry(): void {
+  /** Puts the run, as it is now, into the current entry of the history. */
+  async write(): Promise<void> {
+    await this.packing;
     pageAddress.updateAtRest();
     pageAddress.flush();
-    history.pushState(null, '', location.href);
   }
 
   private followMoment(): void {
@@ -117,14 +130,19 @@ export class LiveAddress implements AddressedView {
     pageAddress.flush();
   }
 
-  private async followInjections(closed: AbortSignal): Promise<void> {
+  private followInjections(closed: AbortSignal): void {
     const { injections } = this.run.live;
     if (injections === this.injections) return;
-    if (this.injections.some((each, at) => injections[at] !== each)) this.pushEntry();
+    if (this.injections.some((each, at) => injections[at] !== each)) {
+      pageAddress.updateAtRest();
+      pageAddress.flush();
+      history.pushState(null, '', location.href);
+    }
     this.injections = injections;
-    const acts = await packInjections(injections);
-    if (closed.aborted || injections !== this.injections) return;
-    this.acts = acts;
-    pageAddress.update();
+    this.packing = packInjections(injections).then((acts) => {
+      if (closed.aborted || injections !== this.injections) return;
+      this.acts = acts;
+      pageAddress.updateAtRest();
+    });
   }
 }

@@ -1,9 +1,12 @@
 /** The control bar of a live run, and its announcements. */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
+import { viewedMachinesMax } from '../../sim/trace/machine_view.ts';
 import { h } from '../drawing/dom.ts';
+import { pageAddress, withParams } from '../model/address.ts';
 import { isEtcdMember } from '../model/lanes.ts';
 import { leaderOf } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { linkParams } from '../model/run_source.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import { shapeOf } from './acts.ts';
 import { type LiveRun, speeds, speedText } from './live_run.ts';
@@ -33,7 +36,11 @@ export function liveBar(live: LiveRun, actions: LiveBarActions, closed: AbortSig
   select.value = String(live.speed);
   select.addEventListener('change', () => live.setSpeed(Number(select.value)));
   go.addEventListener('click', () => toggle(live));
-  const step = button(t`Step`, t`Advance to the next event (Y)`, () => void live.step());
+  const step = button(
+    t`Step`,
+    t`Advance to the next event (Y)`,
+    () => void live.advanceTo(Number.MAX_SAFE_INTEGER, 'event'),
+  );
   const act = button(t`Inject fault \u2026`, t`Crash, partition, slow down \u2026 (A)`, actions.act);
   const request = button(
     t`Put, get \u2026`,
@@ -72,11 +79,30 @@ export function liveBar(live: LiveRun, actions: LiveBarActions, closed: AbortSig
     select,
     now,
     message,
+    ...sizeControl(live),
     request,
     act,
     inside,
     finish,
   );
+}
+
+/** Returns the control that starts a cluster of another size. A scenario has its own size, and gets none. */
+function sizeControl({ model }: LiveRun): HTMLElement[] {
+  if (linkParams(new URL(location.href)).has('scenario')) return [];
+  const sizes = Array.from({ length: viewedMachinesMax }, (_, at) => at + 1);
+  const select = h(
+    'select',
+    { class: 'live-size', 'aria-label': t`Members`, title: t`Start a new cluster of this size` },
+    ...[...new Set([...sizes, model.members.length])].map((size) =>
+      h('option', { value: size, selected: size === model.members.length }, t`${size} members`),
+    ),
+  );
+  select.addEventListener('change', () => {
+    pageAddress.flush();
+    location.assign(withParams(new URL(location.href), { members: select.value, acts: null, now: null }));
+  });
+  return [select];
 }
 
 /** Pauses or resumes a live run on its timeline. */

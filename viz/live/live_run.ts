@@ -4,7 +4,7 @@
  * less often. This module is loaded on first use.
  *
  * A simulation cannot run backwards. To act at an earlier time, the worker starts the run again, and repeats
- * the user's actions up to that time.
+ * the user's actions up to that time. The stage therefore never has it simulated beyond the moment shown.
  */
 import { verbatim } from '../../sim/base/message.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
@@ -15,7 +15,14 @@ import { modelOfColumns, type RunModel } from '../model/run_model.ts';
 import { startWorker } from '../model/run_source.ts';
 import { reasonOf, t } from '../model/text.ts';
 import { ViewHistory } from '../model/view_history.ts';
-import type { LiveRequest, LiveState, RunSpec, TraceSlice, WorkerRequest } from '../model/worker_protocol.ts';
+import type {
+  LiveRequest,
+  LiveState,
+  LiveStop,
+  RunSpec,
+  TraceSlice,
+  WorkerRequest,
+} from '../model/worker_protocol.ts';
 import { WorkerClient } from '../model/worker_client.ts';
 import { isUserChoosing } from '../drawing/stage_position.ts';
 
@@ -71,8 +78,6 @@ export interface Injection {
 export interface ActResult extends Pick<LiveState, 'done' | 'refusal'> {
   /** The time at which the actions were due. */
   readonly atNs: number;
-  /** The number of later injections that the run no longer has. */
-  readonly leftOut: number;
 }
 
 /** Returns the inputs of a live run without its fork point, which the fault schedule can express. */
@@ -144,6 +149,11 @@ export class LiveRun {
   /** Whether the worker is advancing the run. */
   get isSimulating(): boolean {
     return this.tasks > 0;
+  }
+
+  /** The model shows every moment up to this time, because nothing happens between `nowNs` and then. */
+  get knownUntilNs(): number {
+    return this.last.quietUntilNs;
   }
 
   /** Whether the run can go on: it has neither ended nor failed. */
@@ -219,14 +229,11 @@ export class LiveRun {
     });
   }
 
-  /** Advances to the next trace event. */
-  async step(): Promise<void> {
-    await this.change(() => this.send({ type: 'step' }));
-  }
-
-  /** Advances by `forNs` of virtual time. */
-  async advance(forNs: number): Promise<void> {
-    await this.change(() => this.send({ type: 'advance', toNs: this.nowNs + forNs }));
+  /** Advances to `toNs`, or only to the first `stop` before it. */
+  advanceTo(toNs: number, stop?: LiveStop): Promise<void> {
+    return this.change(async () => {
+      if (toNs > this.nowNs && this.canAdvance) await this.send({ type: 'advance', toNs, stop });
+    });
   }
 
   /**
@@ -262,13 +269,21 @@ export class LiveRun {
         refusal: verbatim(this.errorMessage),
       };
       const atNs = afterNs + 1;
-      const result = { done, atNs, leftOut: 0, ...(refusal && { refusal }) };
-      if (done > 0) {
-        this.injections = [...kept, { atNs, actions }];
-        return { ...result, leftOut: injections.length - kept.length };
-      }
-      if (isPast || this.errorMessage !== '') await this.restart(injections, nowNs);
+      const result = { done, atNs, ...(refusal && { refusal }) };
+      if (done > 0) this.injections = [...kept, { atNs, actions }];
+      else if (isPast || this.errorMessage !== '') await this.restart(injections, nowNs);
       return result;
+    });
+  }
+
+  /** Takes the run to `atNs`. If that is in the past, the run loses its later injections. */
+  goTo(atNs: number): Promise<void> {
+    if (atNs >= this.nowNs) return this.advanceTo(atNs);
+    return this.change(async () => {
+      const kept = this.injections.filter((each) => each.atNs <= atNs);
+      await this.restart(kept, atNs);
+      this.injections = kept;
+      this.redraw('rewind');
     });
   }
 
@@ -319,7 +334,7 @@ export class LiveRun {
   }
 
   private async send(
-    request: Extract<WorkerRequest, { type: 'live' | 'advance' | 'step' | 'act' }>,
+    request: Extract<WorkerRequest, { type: 'live' | 'advance' | 'act' }>,
   ): Promise<LiveState | null> {
     try {
       const state = await this.simulator.send(request);
@@ -356,7 +371,9 @@ export class LiveRun {
 
   private derive(): RunModel {
     this.stale = false;
-    return { ...modelOfColumns(columnsOf(this.last.info, this.trace.columns())), views: this.views };
+    const { info, arrivalsNs } = this.last;
+    const model = modelOfColumns(columnsOf(info, this.trace.columns()));
+    return { ...model, messages: { ...model.messages, arrivalsNs }, views: this.views };
   }
 }
 

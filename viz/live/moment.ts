@@ -13,17 +13,20 @@ import { paperMessage } from '../model/paper_messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translatable, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
-import { dropOf, type MenuAction, type MomentFacts } from './acts.ts';
+import { actsOn, dropOf, type MenuAction, type MomentFacts, shapeOf, type Target } from './acts.ts';
 
 /** Returns the facts right after the events of `atNs`. */
 export function factsAt(model: RunModel, atNs: number): MomentFacts {
+  const event = model.facts.eventAt(atNs);
   const leads = (lane: number): boolean => {
     const span = model.lives.get(lane)?.roles.findLast(({ startNs }) => startNs <= atNs);
-    return span?.role === Role.leader && atNs <= span.endNs;
+    // The stage of a live run can be later than the model's end.
+    return span?.role === Role.leader && Math.min(atNs, model.durationNs) <= span.endNs;
   };
   return {
     leaders: model.members.map(({ id }) => id).filter(leads),
     inFlight: rowsInFlight(model, atNs).flatMap((row) => choiceOf(model, row, atNs) ?? []),
+    lyingDisks: model.machines.map(({ id }) => id).filter((id) => model.facts.stateAt(id, event).isDiskLying),
     faults: model.info.faultSchedule.filter((fault) => fault.atNs <= atNs),
   };
 }
@@ -74,6 +77,22 @@ export function messageActs(model: RunModel, row: number, atNs: number): MenuAct
       actions: [{ kind: 'delayMessage', ...choice, byNs } as FaultAction],
     })),
   ];
+}
+
+/** Names an entry of the menu of a target, or of the message that the event `send` has sent. */
+export type MenuEntry = { readonly id: string } & ({ readonly target: Target } | { readonly send: number });
+
+/** Returns the actions of a menu's entry at `atNs`, or undefined if the menu lacks it then. */
+export function actionsOfEntry(
+  model: RunModel,
+  entry: MenuEntry,
+  atNs: number,
+): MenuAction['actions'] | undefined {
+  const acts =
+    'send' in entry
+      ? messageActs(model, model.messages.rowOfEvent[entry.send] ?? -1, atNs)
+      : actsOn(entry.target, shapeOf(model.info.lanes), factsAt(model, atNs));
+  return acts.find(({ id }) => id === entry.id)?.actions;
 }
 
 const requestOperation = argument('requestSend', 'operation');

@@ -10,7 +10,7 @@ import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { download, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
-import { t, translatedMessage } from '../model/text.ts';
+import { t, translatable, translatedMessage } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
 import type { StageTarget } from '../panels/stage_pointer.ts';
 import { ActMenu, type MenuPlace, type MenuRequest, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
@@ -19,16 +19,19 @@ import {
   actsOn,
   type CallStart,
   commonGroup,
+  replicateOnly,
   shapeOf,
   type Target,
   targetName,
 } from './acts.ts';
 import { callResultList, ClientCalls } from './client_calls.ts';
+import { traceFileName } from './fork_command.ts';
 import type { ForkDialog, ForksDialog, SavedForm } from './fork_dialogs.ts';
 import { LiveAddress } from './live_address.ts';
-import { describeEnd, liveBar, liveNews, toggle } from './live_bar.ts';
+import { liveBar, liveNews, toggle } from './live_bar.ts';
+import { LiveCommands, type UserAction } from './live_commands.ts';
 import type { LiveRun } from './live_run.ts';
-import { factsAt, messageActs, openMessage, rowsInFlight } from './moment.ts';
+import { factsAt, type MenuEntry, messageActs, openMessage, rowsInFlight } from './moment.ts';
 import type { StagePosition } from '../drawing/stage_position.ts';
 import { WorkStatus } from './work_status.ts';
 import { hasNearest, type Workspace } from './workspace.ts';
@@ -52,7 +55,10 @@ const moment = (atNs: number): string => formatVirtualTime(Math.round(atNs));
 const endpointOf = (target: Target): number =>
   target.kind === 'member' ? target.member : target.kind === 'client' ? target.endpoint : 0;
 
-type MenuEntries = Omit<MenuRequest, 'when' | 'choose'>;
+/** A menu's contents, and what it is about. */
+interface MenuEntries extends Omit<MenuRequest, 'when' | 'choose'> {
+  readonly subject: Target | { readonly kind: 'message'; readonly send: number };
+}
 
 export class RunControls {
   /**
@@ -65,6 +71,8 @@ export class RunControls {
   readonly top: readonly HTMLElement[];
   /** The elements that float above the page: the context menu and the dialogs. */
   readonly layers: readonly HTMLElement[];
+  /** The queue of commands, if the run is live. */
+  commands: LiveCommands | null = null;
   private readonly workspace: Workspace;
   private readonly view: ControlledRun;
   private readonly menu = new ActMenu();
@@ -76,6 +84,8 @@ export class RunControls {
   /** The displayed run, if it is live, and its place in the address. */
   private readonly live: LiveRun | undefined;
   private address: LiveAddress | null = null;
+  /** The end of the timeline when the user last opened a menu or the request form. */
+  private menuEndNs = 0;
   private readonly closing = new AbortController();
   /** Cancels the last fork that `detcd view` was asked to run. */
   private forking = new AbortController();
@@ -88,7 +98,6 @@ export class RunControls {
     this.calls = new ClientCalls({
       live: this.live,
       position: view.position,
-      act: (actions, target, atNs) => this.act(actions, target, atNs),
       showError: (message) => this.status.showError(message),
     });
     this.layers = [this.menu.element, this.calls.element, this.dialogs];
@@ -101,7 +110,7 @@ export class RunControls {
   }
 
   step(): void {
-    void this.live?.step();
+    void this.live?.advanceTo(Number.MAX_SAFE_INTEGER, 'event');
   }
 
   /**
@@ -124,7 +133,7 @@ export class RunControls {
       { kind: 'link', from: [from], to: [to], settings },
       { kind: 'link', from: [to], to: [from], settings },
     ];
-    void this.act(actions, targetName(link, shapeOf(model.info.lanes)), atNs);
+    this.act({ kind: 'act', actions }, targetName(link, shapeOf(model.info.lanes)), atNs);
   }
 
   /** Opens the request form. The selected event's client is preselected, or else the first client. */
@@ -133,6 +142,7 @@ export class RunControls {
     if (!hasEtcdClients) return this.status.showError(t`This run has no etcd clients.`);
     const target = this.selectedTarget();
     const client = target?.kind === 'client' ? target.endpoint - machines.length : 1;
+    this.menuEndNs = this.view.session.model.durationNs;
     this.openCall({ kind: 'put', client, via: 0 }, this.shownNs());
   }
 
@@ -251,6 +261,10 @@ export class RunControls {
       finish: () => this.status.attempt(t`checking`, () => this.leaveLive(() => workspace.finish())),
     };
     const bar = liveBar(live, actions, closed);
+    const showWorking = (isWorking: boolean): void => void (bar.dataset['working'] = String(isWorking));
+    const { address, status } = this;
+    this.commands = new LiveCommands({ ...view, live, address, status, showWorking }, closed);
+    position.onMove(() => position.atNs === null || this.menu.setWhen(t`at ${moment(position.atNs)}`));
     if (!shapeOf(live.model.info.lanes).hasEtcdClients) return [bar];
     return [bar, callResultList(live, position, view.go, closed)];
   }
@@ -258,8 +272,11 @@ export class RunControls {
   /** Runs a task that replaces the displayed run. If that is live, Back returns to it. */
   private leaveLive(task: () => Promise<void>): Promise<void> {
     this.live?.pause();
-    this.address?.pushEntry();
-    return this.whileHeld(task);
+    return this.whileHeld(async () => {
+      await this.commands?.settled();
+      await this.address?.write();
+      await task();
+    });
   }
 
   /** Keeps the stage where it is during a task. */
@@ -300,7 +317,11 @@ export class RunControls {
     }
     const box = overlay.getBoundingClientRect();
     const place = placeAt(frame, event.clientX - box.left, event.clientY - box.top);
-    this.openMenu(place.target, Math.min(place.atNs, this.live?.nowNs ?? Infinity), at);
+    this.openMenu(
+      place.target,
+      Math.min(place.atNs, this.live === undefined ? Infinity : session.model.durationNs),
+      at,
+    );
   }
 
   /**
@@ -328,7 +349,7 @@ export class RunControls {
     if (shownEvent >= 0) return model.trace.timesNs[shownEvent] as number;
     // A recorded run cannot be forked at its end, so use the middle of the window.
     if (live === undefined) return Math.round((window.startNs + window.endNs) / 2e6) * 1e6;
-    return window.endNs >= model.durationNs ? live.nowNs : Math.floor(window.endNs);
+    return window.endNs >= model.durationNs ? model.durationNs : Math.floor(window.endNs);
   }
 
   /**
@@ -342,10 +363,11 @@ export class RunControls {
   private actsAt(target: Target, atNs: number): readonly MenuAction[] {
     const { model } = this.view.session;
     const acts = actsOn(target, shapeOf(model.info.lanes), factsAt(model, this.landingNs(atNs) - 1));
-    // A challenge does not allow requests by hand.
-    return this.menu.element.closest('.in-challenge') === null
-      ? acts
-      : acts.filter(({ form }) => form === undefined);
+    // A challenge allows only single faults, and no requests by hand.
+    if (this.menu.element.closest('.in-challenge') !== null)
+      return acts.filter(({ form, intent }) => (form ?? intent) === undefined);
+    // An election takes a live run. It starts with the transfer that `lead` stands for.
+    return acts.filter(({ id }) => id !== (this.live === undefined ? 'elect' : 'lead'));
   }
 
   private openMenu(target: Target, atNs: number, at: MenuPlace): void {
@@ -363,7 +385,13 @@ export class RunControls {
       open: () => this.openMessageMenu(row, atNs, at),
     }));
     const name = targetName(target, shape);
-    this.showMenu(atNs, { name, acts: this.actsAt(target, atNs), more: [...messages, ...others], at });
+    this.showMenu(atNs, {
+      name,
+      subject: target,
+      acts: this.actsAt(target, atNs),
+      more: [...messages, ...others],
+      at,
+    });
   }
 
   /** Opens a short menu, which leaves the animation visible. Its last entry opens the whole one. */
@@ -373,6 +401,7 @@ export class RunControls {
     const inside = { label: t`look inside`, open: () => this.openInside(member, atNs) };
     this.showMenu(atNs, {
       name: targetName(target, shape),
+      subject: target,
       acts: this.actsAt(target, atNs).filter(({ group }) => group === commonGroup),
       more: [
         ...(this.live !== undefined && shape.etcdMembers.includes(member) ? [inside] : []),
@@ -385,12 +414,19 @@ export class RunControls {
   /** Shows a message's fields. If the run can be changed, the menu can drop or delay the message. */
   private openMessageMenu(row: number, atNs: number, at: MenuPlace): void {
     const { model } = this.view.session;
-    const { target = { kind: 'cluster' } } =
-      placeOfEvent(model, model.messages.sendEvents[row] as number) ?? {};
+    const send = model.messages.sendEvents[row] as number;
+    const { target = { kind: 'cluster' } } = placeOfEvent(model, send) ?? {};
     const isFixed = this.workspace.whyFixed !== null;
     const link = { label: t`all messages of this link`, open: () => this.openMenu(target, atNs, at) };
     const entries = isFixed ? { acts: [], more: [] } : { acts: messageActs(model, row, atNs), more: [link] };
-    this.menu.open(this.menuRequest(atNs, { ...openMessage(model, row), ...entries, at }));
+    this.menu.open(
+      this.menuRequest(atNs, {
+        ...openMessage(model, row),
+        ...entries,
+        subject: { kind: 'message', send },
+        at,
+      }),
+    );
   }
 
   private showMenu(atNs: number, entries: MenuEntries): void {
@@ -398,14 +434,51 @@ export class RunControls {
   }
 
   private menuRequest(atNs: number, entries: MenuEntries): MenuRequest {
+    this.menuEndNs = this.view.session.model.durationNs;
+    const { subject, name } = entries;
+    const member = subject.kind === 'member' ? subject.member : 0;
     return {
       ...entries,
       when: t`at ${moment(atNs)}`,
-      choose: ({ form, actions }) => {
-        if (form === undefined) void this.act(actions, entries.name, atNs);
-        else this.openCall(form, atNs);
+      choose: ({ id, form, intent, actions }) => {
+        const entry: MenuEntry =
+          subject.kind === 'message' ? { id, send: subject.send } : { id, target: subject };
+        if (form !== undefined) this.openCall(form, atNs);
+        else if (intent === 'replicate') this.openFollowersMenu(member, atNs, entries);
+        else
+          this.act(
+            intent === 'elect' ? { kind: 'elect', member } : { kind: 'act', actions, entry },
+            name,
+            atNs,
+          );
       },
     };
+  }
+
+  /** Lets the user check the followers to which a leader replicates. */
+  private openFollowersMenu(leader: number, atNs: number, { name, at }: MenuEntries): void {
+    const shape = shapeOf(this.view.session.model.info.lanes);
+    const followers = shape.etcdMembers.filter((member) => member !== leader);
+    const checked = new Set<number>();
+    const group = translatable('Replication');
+    this.menu.open({
+      name,
+      at,
+      when: t`at ${moment(atNs)}`,
+      checks: followers.map((member) => ({
+        label: shape.names.get(member) ?? '',
+        set: (isChecked) => void (isChecked ? checked.add(member) : checked.delete(member)),
+      })),
+      acts: [
+        { id: 'checked', label: t`replicate only to the checked members`, group, actions: [] },
+        { id: 'all', label: t`replicate to all`, group, actions: [] },
+      ],
+      more: [],
+      choose: ({ id }) => {
+        const chosen = followers.filter((member) => id === 'all' || checked.has(member));
+        this.act({ kind: 'act', actions: replicateOnly(leader, chosen, shape) }, name, atNs);
+      },
+    });
   }
 
   /**
@@ -429,34 +502,27 @@ export class RunControls {
   }
 
   private openCall(start: CallStart, atNs: number): void {
-    if (!this.refusesChanges()) this.calls.open(start, shapeOf(this.view.session.model.info.lanes), atNs);
+    if (this.refusesChanges()) return;
+    this.calls.open(start, shapeOf(this.view.session.model.info.lanes), atNs, ({ action, waitForResponse }) =>
+      this.act(
+        { kind: 'act', actions: [action], awaitsResponse: waitForResponse },
+        `c${action.client}`,
+        atNs,
+      ),
+    );
   }
 
-  /** Injects faults or requests at `atNs`. Resolves to true if they have gone into a live run. */
-  private async act(actions: MenuAction['actions'], target: string, atNs: number): Promise<boolean> {
-    const { live, status } = this;
-    const { session, position, announce } = this.view;
-    if (live === undefined) {
-      this.promptFork(actions, target, this.landingNs(atNs));
-      return false;
-    }
-    const message = translatedMessage(builtInFaults.flag(actions, session.model.info).long);
-    const result = await this.whileHeld(() => live.act(actions, Math.min(atNs, live.nowNs)));
-    const { done, refusal, leftOut } = result;
-    if (refusal !== undefined) status.showError(translatedMessage(refusal));
-    else if (done === 0 && live.over && atNs >= live.nowNs) status.showError(describeEnd(live));
-    else if (done === 0) status.showError(t`Nothing happened: ${message} does not apply now`);
-    else if (leftOut === 0) status.showError('');
-    else
-      status.showNote(
-        t`The run has forked at ${moment(atNs)}, without your later actions. The browser\u2019s Back button returns to them.`,
-      );
-    if (done === 0) return false;
-    // Otherwise the next action would land at the selected event again, and undo this one.
-    session.select(-1);
-    if (position.atNs !== null) position.moveTo(result.atNs);
-    announce(t`${message}, at ${moment(atNs)}`);
-    return true;
+  /**
+   * Changes the run at `atNs`, which was the moment shown when the user began the action. A live run's stage,
+   * or the end of its timeline, may have moved on since then, for the commands that came before this one.
+   */
+  private act(action: UserAction, target: string, atNs: number): void {
+    const { live, commands } = this;
+    if (live !== undefined && commands !== null) {
+      const followsRun = this.view.position.atNs !== null || atNs >= this.menuEndNs;
+      commands.act(action, followsRun ? null : atNs);
+      this.view.session.select(-1);
+    } else if (action.kind === 'act') this.promptFork(action.actions, target, this.landingNs(atNs));
   }
 
   private promptFork(actions: MenuAction['actions'], target: string, atNs: number): void {
@@ -507,8 +573,7 @@ export class RunControls {
     const { model, bytes } = await this.workspace.file();
     const { info } = model;
     if (what === 'trace') {
-      const name = `${info.scenario}-${info.seed}-${info.digest.slice(0, 8)}.detcd`;
-      download(name, new Blob([bytes as BlobPart], { type: 'application/octet-stream' }));
+      download(traceFileName(info), new Blob([bytes as BlobPart], { type: 'application/octet-stream' }));
       return;
     }
     const saved = await this.workspace.export(info, what);

@@ -15,7 +15,7 @@ interface StatusDialog {
 export class WorkStatus {
   private readonly errorElement = h('p', { class: 'work-error', role: 'alert', hidden: true });
   private readonly progressElement = h('p', { role: 'status' });
-  private readonly stopper = h('button', { type: 'button', class: 'plain' }, t`Stop`);
+  private readonly stopper = h('button', { type: 'button', class: 'plain', hidden: true }, t`Stop`);
   private readonly doing = h(
     'div',
     { class: 'work-doing', hidden: true },
@@ -58,6 +58,7 @@ export class WorkStatus {
       .catch(reasonOf)
       .then((reason) => {
         this.busy = false;
+        this.stopper.hidden = true;
         const { other } = this;
         this.showProgress(other === null ? '' : reason);
         if (other === null) this.showError(reason);

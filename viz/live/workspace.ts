@@ -36,8 +36,9 @@ import type {
   ForkPoint,
   RunProgress,
 } from '../model/worker_protocol.ts';
+import { forkCommand } from './fork_command.ts';
 import type { LiveRun } from './live_run.ts';
-import { linkedInjections, linkedNowNs, packInjections } from './live_address.ts';
+import { linkedInjections, linkedNowNs, packInjections, resumeAddress } from './live_address.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
 import { linkMismatch, needsHost, runParams, specOfLink, whyNotRunnable } from '../model/run_link.ts';
 import type { ForkContinuation } from '../../sim/trace/fork.ts';
@@ -48,13 +49,15 @@ export interface LoadedRun {
   readonly bytes: Uint8Array;
   /** As in `ReplayClient`. */
   readonly address?: string | null;
+  /** For a fork that was run to its end: the command line that makes it. */
+  readonly command?: string | undefined;
 }
 
 /** The application that displays the runs. */
 interface WorkspaceHost {
   /** Replaces the displayed run. */
   display(model: RunModel): void;
-  /** Replaces the browser's URL with these parameters. */
+  /** Moves to the URL with these parameters. Back returns to the run before. */
   moveTo(params: URLSearchParams): void;
   /** Opens the run that the URL names. */
   reopen(): void;
@@ -73,6 +76,7 @@ interface ActiveLiveRun {
   readonly name: string;
   readonly atNs: number;
   readonly parent: number;
+  readonly command?: string | undefined;
 }
 
 /**
@@ -82,6 +86,9 @@ interface ActiveLiveRun {
 export function hasNearest({ verdict, faultSchedule, options }: RunInfo): boolean {
   return !verdict.passed && withoutRecovery(faultSchedule).length + options.bugs.length > 0;
 }
+
+/** With any of these parameters, an address names another run than its scenario and seed alone. */
+const ownRunNames = ['iv', 'live', 'members', 'clients', 'durationMs', 'knobs'];
 
 /** The longest virtual time to wait for the first leader. */
 const electionNsMax = 4_000_000_000;
@@ -147,6 +154,7 @@ export class Workspace {
     const stop = (this.starting = new AbortController());
     this.repeated = { count: 0, applied: 0 };
     try {
+      await resumeAddress(params);
       const [injections, nowNs] = [await linkedInjections(params), linkedNowNs(params)];
       // A fork that continues live has the fault schedule of its parent.
       const linked = params.has('iv')
@@ -199,14 +207,14 @@ export class Workspace {
   private async rerun(
     replays: ReplayClient,
     request: RerunRequest,
-    { name, atNs }: Pick<Branch<LoadedRun>, 'name' | 'atNs'>,
+    { name, atNs, command }: Omit<ActiveLiveRun, 'live' | 'parent'>,
     stop: AbortSignal,
   ): Promise<void> {
     const { address, skipped } = await replays.send(request, stop);
     if (skipped.length === request.fork?.faultSchedule.length)
       throw new Error(t`Nothing happened: ${name} does not apply now`);
     await explainRerun(address, stop);
-    const run = { ...(await loaded(await fetchTrace(address))), address };
+    const run = { ...(await loaded(await fetchTrace(address))), address, command };
     stop.throwIfAborted();
     this.branches?.add(name, atNs, run);
     await this.present(run);
@@ -242,6 +250,10 @@ export class Workspace {
     if (atNs >= endNs)
       throw new Error(t`a fork must start before the workload ends, at ${formatShortDuration(endNs)}`);
     const forkNs = Math.max(1, Math.round(atNs));
+    const params = linkParams(new URL(location.href));
+    const isOfScenario = params.has('scenario') && !ownRunNames.some((each) => params.has(each));
+    const command =
+      how === 'end' ? forkCommand(shown.info, isOfScenario, { atNs: forkNs, actions, rest }) : undefined;
     const { hostReplays } = this;
     if (hostReplays !== null) {
       const fork = {
@@ -249,7 +261,7 @@ export class Workspace {
         rest,
         faultSchedule: actions.map((action) => ({ ...action, atNs: forkNs })),
       };
-      return this.rerun(hostReplays, { kind: 'rerun', faultSchedule, fork }, { name, atNs }, stop);
+      return this.rerun(hostReplays, { kind: 'rerun', faultSchedule, fork }, { name, atNs, command }, stop);
     }
     await this.keepLive();
     const durationMs = how === 'live' ? liveDurationMs : Math.ceil(endNs / 1e6) - bootMs;
@@ -266,7 +278,7 @@ export class Workspace {
       live.close();
       throw new Error(refusal ? translatedMessage(refusal) : t`Nothing happened: ${name} does not apply now`);
     }
-    this.underway = { live, name, atNs: point.atNs, parent: this.branches?.shown.id ?? -1 };
+    this.underway = { live, name, atNs: point.atNs, parent: this.branches?.shown.id ?? -1, command };
     if (how === 'live') {
       this.mismatch = null;
       this.host.moveTo(await paramsOfFork(live));
@@ -286,7 +298,7 @@ export class Workspace {
     const run = await loaded(await underway.live.finish());
     underway.live.close();
     this.underway = null;
-    this.keep(run, underway);
+    this.keep({ ...run, command: underway.command }, underway);
   }
 
   private keep(run: LoadedRun, { name, atNs, parent }: Omit<ActiveLiveRun, 'live'>): void {

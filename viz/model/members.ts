@@ -37,7 +37,7 @@ export interface MemberLife {
   readonly lies: MachineLife['lies'];
 }
 
-/** Returns the history of each machine that has one, by lane id. Roles that last no time are left out. */
+/** Returns the history of each machine that has one, by lane id. Roles that ended at once are left out. */
 export function memberLives(facts: TraceFacts, lanes: readonly Lane[]): ReadonlyMap<number, MemberLife> {
   const lives = new Map<number, MemberLife>();
   for (const { id } of lanes) {
@@ -45,7 +45,7 @@ export function memberLives(facts: TraceFacts, lanes: readonly Lane[]): Readonly
     if (roles.length + gaps.length === 0) continue;
     lives.set(id, {
       roles: roles
-        .filter(({ startNs, endNs }) => endNs > startNs)
+        .filter(({ startNs, endNs, endEvent }) => endNs > startNs || endEvent === null)
         .map(({ startNs, endNs, event, role, term, leader }) => ({
           startNs,
           endNs,

@@ -112,6 +112,8 @@ export interface MessageTable {
   readonly rowOfEvent: Int32Array;
   /** The median latency. A message dropped at the sender is drawn for half of this time. */
   readonly typicalFlightNs: number;
+  /** In a live run: when the messages in flight will arrive, by send event, as far as that is known. */
+  readonly arrivalsNs?: ReadonlyMap<number, number>;
   /** The names of a custom service's message types, to pass to `typeOf`. */
   readonly ownTypes?: readonly string[];
   /** The lanes of the PostgreSQL servers. */
@@ -256,12 +258,22 @@ export function visibleEndNs(table: MessageTable, row: number): number {
   return Math.max(endNs, (table.sentNs[row] as number) + table.typicalFlightNs / 2);
 }
 
+/** Returns the time that a message's arrow takes. For one still in flight, that may be an estimate. */
+export function flightNsOf(table: MessageTable, row: number): number {
+  const sentNs = table.sentNs[row] as number;
+  if (table.outcomes[row] !== Outcome.inFlight) return visibleEndNs(table, row) - sentNs;
+  const arrivalNs = table.arrivalsNs?.get(table.sendEvents[row] as number);
+  return arrivalNs === undefined ? table.typicalFlightNs : arrivalNs - sentNs;
+}
+
 /**
  * Returns a row range [first, end) that includes every message overlapping the time range, and possibly
  * others.
  */
 function rowsTouching(table: MessageTable, startNs: number, endNs: number): readonly [number, number] {
-  const first = lowerBound(table.latestEndNs, startNs - table.typicalFlightNs);
+  // The stage of a live run can be later than the last event.
+  const fromNs = Math.min(startNs, table.latestEndNs.at(-1) ?? 0);
+  const first = lowerBound(table.latestEndNs, fromNs - table.typicalFlightNs);
   return [first, Math.max(first, lowerBound(table.sentNs, endNs))];
 }
 
@@ -275,7 +287,7 @@ export function messagesTouching(
   const rows: number[] = [];
   const [first, end] = rowsTouching(table, startNs, endNs);
   for (let row = first; row < end && rows.length < limit; row++) {
-    if (visibleEndNs(table, row) >= startNs) rows.push(row);
+    if (table.outcomes[row] === Outcome.inFlight || visibleEndNs(table, row) >= startNs) rows.push(row);
   }
   return rows;
 }
@@ -420,7 +432,7 @@ function describeOutcome(trace: TraceView, messages: MessageTable, row: number):
 }
 
 /** Describes the reason for a drop event. */
-function describeDrop(trace: TraceView, event: number): string {
+export function describeDrop(trace: TraceView, event: number): string {
   const position = trace.kinds[event] === Kind.drop ? dropReason : requestDropReason;
   const reason = dropReasons[trace.arg(event, position)] ?? '';
   return translated(reasonLabels[reason] ?? translatable('for an unknown reason'));

@@ -80,15 +80,21 @@ export interface LiveRequest {
   readonly toNs: number;
 }
 
-/** Request: advance the live run to this virtual time. */
+/**
+ * The events at which a live run stops advancing:
+ *
+ * - `event`: any trace event.
+ * - `message`: a message is sent, arrives or is lost.
+ * - `election`: a fault, a change of role, or a vote message is sent.
+ * - `traffic`: the same, or any other message but a heartbeat is sent.
+ */
+export type LiveStop = 'event' | 'message' | 'election' | 'traffic';
+
+/** Request: advance the live run to this virtual time, or to the first `stop` before it. */
 interface AdvanceRequest {
   readonly type: 'advance';
   readonly toNs: number;
-}
-
-/** Request: advance the live run to its next trace event. */
-interface StepRequest {
-  readonly type: 'step';
+  readonly stop?: LiveStop | undefined;
 }
 
 /** Request: advance the live run to `afterNs`, and inject these faults or client requests 1 ns later. */
@@ -126,7 +132,6 @@ export type WorkerRequest =
   | NearestRequest
   | LiveRequest
   | AdvanceRequest
-  | StepRequest
   | ActRequest
   | FinishRequest
   | ExportRequest
@@ -185,6 +190,10 @@ export interface LiveState {
    */
   readonly info: RunInfo;
   readonly nowNs: number;
+  /** Nothing happens after `nowNs` and up to this time, unless the user acts. */
+  readonly quietUntilNs: number;
+  /** When the built-in etcd's messages in flight will arrive, by send event. */
+  readonly arrivalsNs: ReadonlyMap<number, number>;
   /** Whether the workload has ended, so that the run cannot advance. */
   readonly over: boolean;
   /**
@@ -226,7 +235,6 @@ export type ResponseTo<Request extends WorkerRequest> = {
   nearest: NearestResult;
   live: LiveState;
   advance: LiveState;
-  step: LiveState;
   act: LiveState;
   finish: RunResult;
   export: ExportedFile;

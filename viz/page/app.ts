@@ -3,6 +3,7 @@ import { isTestRun } from '../../sim/trace/summary/suite.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { Theme } from '../drawing/theme.ts';
 import type { RunParts } from '../lessons/player.ts';
+import { keepOverReloads } from '../live/handover.ts';
 import { liveStart } from '../live/live_start.ts';
 import { specOfLink } from '../model/run_link.ts';
 import { Workspace } from '../live/workspace.ts';
@@ -33,6 +34,7 @@ import type { LoadFailure } from './start_page.ts';
 
 export async function startApp(root: HTMLElement): Promise<void> {
   takeToken();
+  keepOverReloads();
   const params = linkParams(new URL(location.href));
   const theme = new Theme(params.get('theme'));
   pageAddress.onRefusals = (messages) => showRefusals(messages, () => pageAddress.forgetRefusals());
@@ -88,13 +90,14 @@ class App {
     display: (model) => void this.displayTimeline(model),
     reopen: () => this.fromAddress(),
     moveTo: (params) => {
+      pageAddress.flush();
       const link = new URL(location.href);
       // A fork of an attempt at a challenge is another attempt.
       for (const [name, value] of linkParams(link))
         if (['challenge', 'lang', 'theme'].includes(name)) params.set(name, value);
       link.search = '';
       link.hash = params.toString();
-      history.replaceState(null, '', link);
+      history.pushState(null, '', link);
     },
   });
   private readonly sections = new LazySections({

@@ -2,6 +2,7 @@
 import { Kind } from '../../sim/trace/kinds.ts';
 import { windowAround, zoomWindow } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
+import type { StagePosition } from '../drawing/stage_position.ts';
 import { otherEnd } from '../model/messages.ts';
 import type { RareSort } from '../model/rare.ts';
 import { translatable } from '../model/text.ts';
@@ -23,6 +24,7 @@ interface CommandContext {
   readonly session: Session;
   readonly go: (event: number) => void;
   readonly timeline: { readonly height: number; scrollBy(pixels: number): void };
+  readonly position: StagePosition;
   readonly toggleTheme: () => void;
   readonly help: () => void;
   readonly open: () => void;
@@ -216,7 +218,11 @@ function step({ session, go }: CommandContext, find: typeof adjacentEvent, direc
   goIfAny(go, find(session, direction));
 }
 
-function rare({ session, go }: CommandContext, sorts: readonly RareSort[], direction: 1 | -1): void {
+function rare(
+  { session, go, position }: CommandContext,
+  sorts: readonly RareSort[],
+  direction: 1 | -1,
+): void {
   const events = session.model.rare.get(-1);
   if (events === undefined) return;
   const all = sorts.flatMap((sort) => [...events[sort].refs]).toSorted((a, b) => a - b);
@@ -226,7 +232,14 @@ function rare({ session, go }: CommandContext, sorts: readonly RareSort[], direc
     selected >= 0 ? event > selected : (model.trace.timesNs[event] as number) >= nowNs;
   const before = (event: number): boolean =>
     selected >= 0 ? event < selected : (model.trace.timesNs[event] as number) < nowNs;
-  goIfAny(go, (direction > 0 ? all.find(after) : all.findLast(before)) ?? -1);
+  // The stage has a moment of its own, whatever is selected.
+  const { atNs } = position;
+  const isAhead = (event: number): boolean =>
+    atNs === null
+      ? (direction > 0 ? after : before)(event)
+      : direction * ((model.trace.timesNs[event] as number) - atNs) > 0;
+  if (atNs !== null) session.select(-1);
+  goIfAny(go, (direction > 0 ? all.find(isAhead) : all.findLast(isAhead)) ?? -1);
 }
 
 function violation(session: Session, direction: 1 | -1): void {

@@ -2,10 +2,11 @@
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
-import { callWorker } from '../model/run_source.ts';
+import { pageAddress } from '../model/address.ts';
+import { callWorker, linkParams } from '../model/run_source.ts';
 import { translatable, t, translated, translatedMessage } from '../model/text.ts';
 import type { Exhibit, Gallery } from '../model/worker_protocol.ts';
-import { showViolation } from '../panels/violation_panel.ts';
+import { eventOfViolation, showViolation } from '../panels/violation_panel.ts';
 import { languageSwitch, logo } from './header.ts';
 
 /**
@@ -25,8 +26,14 @@ export function galleryPage(gallery: Gallery): HTMLElement {
     class: 'find',
     placeholder: t`Find: fsync, compaction, etcd #15220 \u2026`,
     'aria-label': t`Search bugs`,
+    value: linkParams(new URL(location.href)).get('find') ?? '',
   });
-  let family: string | null = null;
+  // The address keeps the search, so that Back from a bug returns to it.
+  const linked = pageAddress.values.oneOf(
+    'family',
+    families.map(([letter]) => familyParam(letter)),
+  );
+  let family = families.find(([letter]) => familyParam(letter) === linked)?.[0] ?? null;
   const render = (): void => {
     const terms = search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const shown = exhibits.filter(
@@ -40,11 +47,15 @@ export function galleryPage(gallery: Gallery): HTMLElement {
         ? translatedMessage(totals)
         : t`${shown.length} of ${exhibits.length} bugs`;
   };
-  const filters = filterButtons(exhibits, (chosen) => {
+  const filters = filterButtons(exhibits, family, (chosen) => {
     family = chosen;
     render();
   });
   search.addEventListener('input', render);
+  // Only a link away needs the address, and some browsers limit how often it may change.
+  list.addEventListener('click', () =>
+    pageAddress.set({ find: search.value || null, family: family === null ? null : familyParam(family) }),
+  );
   render();
   return h(
     'main',
@@ -98,13 +109,20 @@ function textOf({ id, code, title, source, versions, cause, guarantee, check, le
   return [id, code ?? '', title, source, versions, cause, guarantee, check, lesson].join(' ').toLowerCase();
 }
 
-function filterButtons(exhibits: readonly Exhibit[], choose: (family: string | null) => void): HTMLElement {
+/** Returns a family's value in the address. */
+const familyParam = (letter: string): string => letter || 'synthetic';
+
+function filterButtons(
+  exhibits: readonly Exhibit[],
+  chosen: string | null,
+  choose: (family: string | null) => void,
+): HTMLElement {
   const present = families.filter(([letter]) => exhibits.some((exhibit) => familyOf(exhibit) === letter));
   const buttons: HTMLElement[] = [];
   const button = (name: string, family: string | null, count: number): HTMLElement => {
     const made = h(
       'button',
-      { type: 'button', class: 'filter', 'aria-pressed': String(family === null) },
+      { type: 'button', class: 'filter', 'aria-pressed': String(family === chosen) },
       name,
       h('span', { class: 'filter-count' }, String(count)),
     );
@@ -164,7 +182,13 @@ export function attachBugPanel(parts: RunParts, english: Exhibit): void {
     violations.findIndex(({ id }) => id === exhibit.check),
   );
   const seen = violations[at];
-  const show = (): void => showViolation(session, at);
+  const { seed } = session.model.info;
+  const event = seen === undefined ? -1 : eventOfViolation(session.model, seen);
+  const show = (): void => {
+    showViolation(session, at);
+    session.reveal(event);
+    session.select(event);
+  };
   const panel = h(
     'section',
     { class: 'bug-panel', 'aria-labelledby': 'bug-title', tabindex: -1 },
@@ -187,13 +211,17 @@ export function attachBugPanel(parts: RunParts, english: Exhibit): void {
         : h(
             'button',
             { type: 'button', class: 'strong', onclick: show },
-            t`Show it at ${formatVirtualTime(Math.round(seen.atNs / 1e6) * 1e6)}`,
+            t`Show it at ${formatVirtualTime(Math.round((session.model.trace.timesNs[event] ?? 0) / 1e6) * 1e6)}`,
           ),
       h('p', { class: 'quiet' }, t`Caught by: ${exhibit.check}. ${exhibit.missed}`),
     ),
     ...part(t`Lesson`, h('p', { class: 'lesson-home' }, exhibit.lesson)),
-    h('pre', {}, `npx detcd etcd bugs run ${exhibit.code ?? exhibit.id}`),
-    linkWithoutBug(exhibit),
+    h(
+      'pre',
+      {},
+      `npx detcd etcd bugs run ${exhibit.code ?? exhibit.id}${seed === exhibit.script?.seed ? '' : ` --seed ${seed}`}`,
+    ),
+    linkWithoutBug(exhibit, seed),
   );
   parts.page.classList.add('with-bug-panel');
   parts.side.prepend(panel);
@@ -207,8 +235,8 @@ function part(title: string, ...children: readonly (HTMLElement | null)[]): HTML
 }
 
 /** Links to the same scenario without the bug. */
-function linkWithoutBug({ script }: Exhibit): HTMLElement {
-  const params = new URLSearchParams(script === null ? {} : { scenario: script.scenario, seed: script.seed });
+function linkWithoutBug({ script }: Exhibit, seed: string): HTMLElement {
+  const params = new URLSearchParams(script === null ? {} : { scenario: script.scenario, seed });
   return h('p', {}, h('a', { href: `#${params.toString()}` }, t`The same scenario without the bug`));
 }
 

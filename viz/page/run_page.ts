@@ -25,7 +25,7 @@ import { Inspector, splitter } from '../panels/inspector.ts';
 import { laneChoice, describeLanes } from '../panels/lane_choice.ts';
 import { Overview } from '../panels/overview.ts';
 import { SearchBar } from '../panels/search.ts';
-import type { Stage } from '../panels/stage.ts';
+import type { LiveOnStage, Stage } from '../panels/stage.ts';
 import { TransportBar } from '../panels/transport.ts';
 import { violationPanel } from '../panels/violation_panel.ts';
 import { attachKeys, adjacentEvent } from './commands.ts';
@@ -73,7 +73,12 @@ export function openRun(
   const copy = (): void => void copyLink(session, workspace, theme, announce);
   const controls = new LazyControls(workspace, { ...view, copyLink: copy });
   const transport = transportOf(session, go, announce);
-  const stage = lazyStage(session, theme, controls, workspace, { lanes: pair, position });
+  const closing = new AbortController();
+  const stage = lazyStage(session, theme, controls, workspace, {
+    lanes: pair,
+    position,
+    closed: closing.signal,
+  });
   // The stage advances a live run itself. Otherwise the run would move on behind a still picture.
   const isLiveOnStage = (): boolean => session.live && position.atNs !== null;
   const actions = {
@@ -99,7 +104,7 @@ export function openRun(
   };
   announceChanges(session, announce);
   attachPointer(timeline, session, tooltip);
-  const detach = attachKeys({ session, go, timeline, ...actions });
+  const detach = attachKeys({ session, go, timeline, position, ...actions });
   const below = belowLanes(session, transport, actions.stage);
   const lanes = [pair, legend(session, timeline), lazyTable(session, go, announce), below, overview.element];
   const violations = violationPanel(session, reportLink(new URL(location.href)));
@@ -124,6 +129,7 @@ export function openRun(
     },
     close: () => {
       detach();
+      closing.abort();
       for (const part of [transport, controls, compare, inspector]) part.close();
     },
   };
@@ -182,13 +188,13 @@ function lazyStage(
   theme: Theme,
   controls: LazyControls,
   workspace: Workspace,
-  place: { readonly lanes: HTMLElement; readonly position: StagePosition },
+  place: { readonly lanes: HTMLElement; readonly position: StagePosition; readonly closed: AbortSignal },
 ): (use: (stage: Stage) => void) => void {
   let stage: Promise<Stage> | null = null;
   const requested = linkParams(new URL(location.href));
   const host = {
     ...place,
-    live: workspace.underway?.live ?? null,
+    live: controls.live,
     actOn: controls.actOn.bind(controls),
     address: () => runAddress(workspace),
   };
@@ -350,6 +356,11 @@ class LazyControls {
         if (this.view.timeline.element.isConnected) what(this.made ?? this.make(Fetched));
       })
       .catch((error: unknown) => this.view.announce(t`The run can't be changed: ${String(error)}`));
+  }
+
+  /** The live run, if any. Its controls are loaded before it is shown. */
+  get live(): LiveOnStage | null {
+    return this.made?.commands ?? null;
   }
 
   actHere(): void {

@@ -48,7 +48,7 @@ const sectionNames: Readonly<Record<string, readonly string[]>> = {
   challenges: [],
   inside: [...specNames, 'at', 'step'],
   scenarios: ['subject', 'find'],
-  gallery: [],
+  gallery: ['find', 'family'],
   results: [],
 };
 

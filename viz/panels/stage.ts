@@ -5,7 +5,7 @@
  *     heartbeats ......  a crash   silence ......  vote round trip       heartbeats ......
  *     half real time     pauses    half real time  one second each way   half real time
  *
- * A live run is simulated only as far as playback needs. In a lesson, playback stops at each question, and
+ * A live run is simulated only up to the moment shown, so that an action there replays nothing. In a lesson, playback stops at each question, and
  * two runs may be shown side by side. The URL can set the initial time (`t`, in ns) and hide everything
  * except the stage (`embed`).
  */
@@ -21,16 +21,19 @@ import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
 import { isUserChoosing, type StagePosition } from '../drawing/stage_position.ts';
 import { Role } from '../model/members.ts';
-import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
+import { flightNsOf, Group, messagesTouching } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkParams } from '../model/run_source.ts';
 import { replayViews } from '../model/simulate_views.ts';
 import { reasonOf, t } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import type { ViewHistory } from '../model/view_history.ts';
+import type { LiveStop } from '../model/worker_protocol.ts';
 import { newsAt, type StepNews } from './stage_news.ts';
 import { attachStagePointer, laneTargetOf, type StageTarget } from './stage_pointer.ts';
-import { nextEventNs, nextMessageNs } from './stage_steps.ts';
+import { followFocus, isKeyTaken, skipAhead, type StageKey, stageKeyOf } from './stage_keys.ts';
+import { stormAt } from './stage_reasons.ts';
+import { type StageMove, targetOfMove } from './stage_steps.ts';
 import '../style/lesson.css';
 
 /** The normal playback rate, in virtual ns per wall-clock ms. */
@@ -46,14 +49,17 @@ const messageMs = 350;
  * for every message would make it too slow to watch.
  */
 const calmOperationsMax = 6;
-/** How far a live run is simulated ahead of playback, so that message arrival times are known. */
-const leadNs = 30_000_000;
-/** How far a step looks ahead in a live run in which nothing happens. */
-const stepNsMax = 5_000_000_000;
 /** A live run that is no longer than this has only had its head start (live/live_start.ts). */
 const beginningNs = 2_000_000_000;
 
 const prefersStill = (): boolean => matchMedia('(prefers-reduced-motion: reduce)').matches;
+
+/** Whether so few messages travel that playback can slow down for each. */
+function isCalmAt(model: RunModel, atNs: number): boolean {
+  const { startNs } = model.operations.columns;
+  const operations = lowerBound(startNs, atNs + 1e9) - lowerBound(startNs, atNs - 1e9);
+  return operations <= 2 * calmOperationsMax && stormAt(model, atNs) === undefined;
+}
 
 /**
  * Returns the playback position after `elapsedMs` of wall time. Playback is slower during votes and faults,
@@ -65,9 +71,8 @@ export function advancePlayback(
   elapsedMs: number,
   plain: BeginnerLevel | null = null,
 ): number {
-  const { messages, flags, operations } = model;
-  const { startNs } = operations.columns;
-  const isCalm = lowerBound(startNs, atNs + 1e9) - lowerBound(startNs, atNs - 1e9) <= 2 * calmOperationsMax;
+  const { messages, flags } = model;
+  const isCalm = isCalmAt(model, atNs);
   let targetNs = atNs + usualRate * elapsedMs;
   const slowFor = (fromNs: number, forNs: number, realMs: number): void => {
     if (fromNs + forNs > atNs)
@@ -81,7 +86,7 @@ export function advancePlayback(
     if (!isShown(group, plain)) continue;
     const isVote = group === Group.vote || isOwnVote(model, row);
     if (isVote || (isCalm && group !== Group.heartbeat && messages.ownTypes?.length === 0))
-      slowFor(sentNs, visibleEndNs(messages, row) - sentNs, isVote ? voteMs : messageMs);
+      slowFor(sentNs, flightNsOf(messages, row), isVote ? voteMs : messageMs);
   }
   for (const flag of flags) slowFor(flag.occurredNs ?? flag.atNs, messages.typicalFlightNs, voteMs);
   return targetNs;
@@ -159,18 +164,27 @@ function playbackMs(model: RunModel, fromNs: number, toNs: number): number {
   return ms;
 }
 
+/** A live run, as the stage controls it. live/live_commands.ts carries its moves out in turn. */
+export interface LiveOnStage {
+  readonly canAdvance: boolean;
+  /** Whether a command is under way, so that playback must wait. */
+  readonly isBusy: boolean;
+  /** Stops the run from advancing by itself, and simulates it up to the moment shown. */
+  rest(): void;
+  move(move: StageMove): void;
+  /** Moves on to `toNs`, but not beyond the first `stop` that is yet to be simulated. */
+  playTo(toNs: number, stop: LiveStop): void;
+}
+
 interface StageHost {
   /** The timeline's element, which the animation replaces while it is shown. */
   readonly lanes: HTMLElement;
   /** The moment shown. The stage opens paused there if it is set, and follows when the controls move it. */
   readonly position: StagePosition;
-  readonly live: {
-    readonly canAdvance: boolean;
-    pause(): void;
-    advance(forNs: number): Promise<void>;
-    until(holds: () => boolean, forNs: number): Promise<void>;
-  } | null;
+  readonly live: LiveOnStage | null;
   readonly actOn: (pointed: StageTarget) => void;
+  /** Aborts when the run's page is closed. */
+  readonly closed: AbortSignal;
   /** Returns a URL that reproduces this run, or null. */
   readonly address: () => Promise<URL | null>;
 }
@@ -246,7 +260,6 @@ export class Stage {
   private readonly params = linkParams(new URL(location.href));
   private atNs = 0;
   private isPlaying = false;
-  private isFetching = false;
   /** Whether the pointer is down on a link or a message, so that playback must wait. */
   private isPressed = false;
   private frame = 0;
@@ -256,7 +269,7 @@ export class Stage {
     this.theme = theme;
     this.host = host;
     const [back, forth] = [
-      button('\u2039', t`Previous event`, () => this.stepBack()),
+      button('\u2039', t`Previous event`, () => this.move({ kind: 'step', to: 'event', direction: -1 })),
       button('\u203a', t`Next event`, () => this.step()),
     ];
     const bar = h(
@@ -268,9 +281,10 @@ export class Stage {
       button(
         '\u00bb',
         t`Next message (Shift \u2192)`,
-        () => void this.stepTo(nextMessageNs),
+        () => this.move({ kind: 'step', to: 'message', direction: 1 }),
         'plain ring-message',
       ),
+      button(t`+1 s`, t`Skip one second (End)`, () => this.move(skipAhead), 'plain ring-skip'),
       this.slider,
       this.clock,
       this.speed,
@@ -285,7 +299,9 @@ export class Stage {
       this.pictures,
       bar,
     );
-    this.slider.addEventListener('input', () => this.restAt(this.slider.valueAsNumber * 1e6));
+    this.slider.addEventListener('input', () =>
+      this.move({ kind: 'seek', toNs: Math.min(this.endNs, this.slider.valueAsNumber * 1e6) }),
+    );
     attachStagePointer(this.picture, {
       hold: (isPressed) => (this.isPressed = isPressed),
       pick: (target) => this.actOn(target),
@@ -294,9 +310,12 @@ export class Stage {
       const { atNs } = host.position;
       if (atNs === null || atNs === this.atNs) return;
       this.atNs = atNs;
-      this.draw();
+      if (!this.isPlaying) this.draw();
     });
     this.element.addEventListener('keydown', (event) => this.onKey(event));
+    // This runs before the timeline's shortcuts, which listen on the window.
+    document.addEventListener('keydown', (event) => this.onPageKey(event), { signal: host.closed });
+    followFocus(host.closed);
     session.onChange((change) => {
       if (!this.element.isConnected) return;
       if (change === 'selection' && (session.selected >= 0 || this.isInLesson)) this.follow();
@@ -346,6 +365,7 @@ export class Stage {
     host.lanes.closest('.run')?.classList.toggle('on-stage', !element.isConnected);
     if (element.isConnected) {
       element.remove();
+      host.live?.rest();
       host.position.moveTo(null);
       this.arrive();
       if (document.activeElement === document.body) host.lanes.querySelector<HTMLElement>('.stage')?.focus();
@@ -355,7 +375,7 @@ export class Stage {
     }
     const linkedNs = host.position.atNs ?? Number(this.params.get('t') ?? Number.NaN);
     host.lanes.after(element);
-    host.live?.pause();
+    host.live?.rest();
     this.replay();
     this.atNs =
       host.live === null || this.showsFirstElection ? session.window.startNs : session.model.durationNs;
@@ -363,7 +383,10 @@ export class Stage {
     if (this.params.has('embed')) element.closest('.run')?.classList.add('embedded');
     else if (host.lanes.closest('.in-lesson') === null) element.focus();
     this.params.delete('t');
+    const { model, selected } = this.looking;
     if (linkedNs >= 0) this.restAt(linkedNs);
+    else if (selected >= 0 && element.closest('.lesson-over') !== null)
+      this.restAt(model.trace.timesNs[selected] as number);
     else this.follow();
   }
 
@@ -410,7 +433,7 @@ export class Stage {
 
   /** Rests at the next event. */
   step(): void {
-    void this.stepTo(nextEventNs);
+    this.move({ kind: 'step', to: 'event', direction: 1 });
   }
 
   /** Jumps to the end of what may be shown. */
@@ -473,6 +496,7 @@ export class Stage {
 
   private get endNs(): number {
     const [{ model, selected }, { window }] = [this.looking, this.session];
+    if (this.host.live !== null) return Math.max(model.durationNs, this.atNs);
     if (!this.isInLesson) return this.challenge?.solution?.evidence.toNs ?? model.durationNs;
     return selected < 0 ? window.startNs : restNs(model, selected, this.lessonStep());
   }
@@ -497,23 +521,11 @@ export class Stage {
     this.play(false);
   }
 
-  private stepBack(): void {
-    const { timesNs } = this.looking.model.trace;
-    this.restAt(timesNs[lowerBound(timesNs, this.atNs) - 1] ?? this.atNs);
-  }
-
-  /** Rests at the next moment that `next` finds. A live run is simulated as far as that needs. */
-  private async stepTo(next: (model: RunModel, atNs: number) => number | undefined): Promise<void> {
+  private move(move: StageMove): void {
     const { live } = this.host;
-    const step = (): boolean => {
-      const toNs = next(this.looking.model, this.atNs);
-      if (toNs !== undefined) this.restAt(toNs);
-      return toNs !== undefined;
-    };
+    if (live === null) return this.restAt(targetOfMove(this.looking.model, this.atNs, move) ?? this.atNs);
     this.play(false);
-    // The live run takes its tasks in turn, so that quick clicks make one step each.
-    if (live?.canAdvance === true) await live.until(step, stepNsMax);
-    else step();
+    live.move(move);
   }
 
   private play(isPlaying: boolean): void {
@@ -522,6 +534,7 @@ export class Stage {
     cancelAnimationFrame(this.frame);
     if (isPlaying && this.host.live === null && this.atNs >= this.endNs) this.atNs = this.startNs;
     this.turn(performance.now());
+    if (!isPlaying) this.host.live?.rest();
     if (!isPlaying && this.atNs >= this.endNs) this.arrive();
   }
 
@@ -531,13 +544,15 @@ export class Stage {
     this.frame = requestAnimationFrame((nowMs) => {
       const { live, position } = this.host;
       if (this.isPressed || position.isHeld || isUserChoosing()) return this.turn(nowMs);
+      // The time that a live run takes to simulate counts towards the next frame.
+      if (live?.isBusy === true) return this.turn(lastMs);
       const elapsedMs = Math.max(0, Math.min(100, nowMs - lastMs)) * Number(this.speed.value) * this.hurry;
-      this.atNs = Math.min(this.endNs, advancePlayback(this.looking.model, this.atNs, elapsedMs, this.plain));
-      if (live?.canAdvance !== true && this.atNs >= this.endNs) return this.play(false);
-      const aheadNs = leadNs * Math.max(1, Number(this.speed.value));
-      if (live?.canAdvance === true && !this.isFetching && this.endNs - this.atNs < aheadNs) {
-        this.isFetching = true;
-        void live.advance(aheadNs).finally(() => (this.isFetching = false));
+      const { model } = this.looking;
+      const toNs = advancePlayback(model, this.atNs, elapsedMs, this.plain);
+      if (live?.canAdvance === true) live.playTo(toNs, isCalmAt(model, this.atNs) ? 'traffic' : 'election');
+      else {
+        this.atNs = Math.min(this.endNs, toNs);
+        if (this.atNs >= this.endNs) return this.play(false);
       }
       this.turn(nowMs);
     });
@@ -612,16 +627,33 @@ export class Stage {
     if (target.kind !== 'message' || this.plain === null) this.host.actOn(target);
   }
 
+  /** Handles a key on the picture itself. In a lesson, the keys of the rest of the page are the lesson's. */
   private onKey(event: KeyboardEvent): void {
     const { key, target } = event;
     if (target !== this.element && !(target instanceof SVGElement)) return;
     const lane = laneTargetOf(target);
-    if (key === 'ArrowLeft') this.stepBack();
-    else if (key === 'ArrowRight') void this.stepTo(event.shiftKey ? nextMessageNs : nextEventNs);
-    else if (key !== ' ' && key !== 'Enter') return;
-    else if (lane === null) this.togglePlayback();
-    else this.actOn(lane);
+    if (lane !== null && (key === 'Enter' || (key === ' ' && isKeyTaken(event)))) {
+      this.actOn(lane);
+      event.preventDefault();
+      event.stopPropagation();
+    } else if (key === 'Enter') this.press(event, 'playback');
+    else if ([' ', 'ArrowLeft', 'ArrowRight'].includes(key)) this.press(event, stageKeyOf(event));
+  }
+
+  private onPageKey(event: KeyboardEvent): void {
+    const { element } = this;
+    if (!element.isConnected || element.closest('.in-lesson') !== null || isKeyTaken(event)) return;
+    const meaning = stageKeyOf(event);
+    // Firefox presses a focused button when Space is released.
+    if (meaning === 'playback') element.focus({ preventScroll: true });
+    this.press(event, meaning);
+  }
+
+  private press(event: KeyboardEvent, meaning: StageKey | null): void {
+    if (meaning === null) return;
     event.preventDefault();
     event.stopPropagation();
+    if (meaning === 'playback') this.togglePlayback();
+    else this.move(meaning);
   }
 }

@@ -7,7 +7,8 @@
  *     playing            at the question     playing            at the answer
  *     "n2 crashes"       the step's title    "n2 starts again"  the step's outcome
  *
- * Other runs also report lost entries, violations, goals and the remaining faults, in the simulator's words.
+ * Other runs also report lost and overwritten entries, refused messages, violations, goals and the remaining
+ * faults.
  * Nothing that a program or a script has logged is ever a headline.
  */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
@@ -20,7 +21,7 @@ import type { BeginnerLevel } from '../drawing/ring_frame.ts';
 import { describeRole, describeTerm, laneName } from '../model/describe_event.ts';
 import { describeEntries } from '../model/describe_log.ts';
 import type { Flag } from '../model/flags.ts';
-import { lostEverywhere } from '../model/member_log.ts';
+import { isOverwrite, lostEverywhere } from '../model/member_log.ts';
 import { Role } from '../model/members.ts';
 import { fieldsOf, formatAssignment } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -28,6 +29,13 @@ import { networkAt } from '../model/sides.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { logBefore } from '../model/views.ts';
+import {
+  describeOverwrite,
+  describeRefusal,
+  describeStorm,
+  refusalBetween,
+  stormAt,
+} from './stage_reasons.ts';
 
 /** The parts of a lesson's step that decide its headlines. Times are virtual. */
 export interface StepNews {
@@ -57,6 +65,8 @@ export function newsAt(
   const step = lesson === 'over' ? undefined : lesson;
   if (step?.outcome !== undefined && atNs >= step.endNs) return step.outcome;
   if (plain !== null) return beginnerNews(model, atNs, plain);
+  const storm = lesson === undefined ? stormAt(model, atNs) : undefined;
+  if (storm !== undefined) return describeStorm(model, storm);
   const loss = lesson === undefined ? lossNews(model, atNs) : undefined;
   if (loss !== undefined) return loss;
   if (step === undefined) return latestNews(model, 0, atNs, lesson) ?? t`The machines start`;
@@ -123,8 +133,28 @@ function latestNews(
     .filter((each) => followsElection(each) && timeOf(each) >= sinceNs && timeOf(each) <= atNs)
     .sort((a, b) => timeOf(a) - timeOf(b) || Number(a.isFailure === true) - Number(b.isFailure === true))
     .findLast((each) => newsOf(each) !== '');
+  const reason =
+    lesson === undefined && reasonNews(model, flag === undefined ? electionNs : timeOf(flag), atNs);
+  if (reason) return reason;
   if (flag !== undefined) return newsOf(flag);
   return electionNs >= sinceNs ? electionNews(model, election) : undefined;
+}
+
+/** Describes the last overwrite or refusal after `sinceNs`, and up to `atNs`. */
+function reasonNews(model: RunModel, sinceNs: number, atNs: number): string | undefined {
+  const overwrite = model.losses?.findLast(
+    (loss) => isOverwrite(loss) && loss.atNs > sinceNs && loss.atNs <= atNs,
+  );
+  // The leader's other appends were rejected for the same conflict, which is now repaired.
+  const refusal = refusalBetween(
+    model,
+    sinceNs,
+    atNs,
+    ({ type }) => overwrite === undefined || type !== 'MsgApp',
+  );
+  if (refusal !== undefined && refusal.event > (overwrite?.event ?? -1))
+    return describeRefusal(model, refusal);
+  return overwrite && describeOverwrite(model, overwrite);
 }
 
 function electionNews(model: RunModel, event: number): string {
@@ -168,7 +198,7 @@ function faultNews(model: RunModel, { event, events, atNs }: Flag, clients?: rea
 
 function linkNews(
   model: RunModel,
-  { kind, from, to }: Extract<ScheduledFault, { kind: 'partition' | 'hold' }>,
+  { kind, from, to, only }: Extract<ScheduledFault, { kind: 'partition' | 'hold' }>,
   atNs: number,
 ): string {
   // The fault may come from an untrusted file.
@@ -180,6 +210,8 @@ function linkNews(
     return receivers.length === 1
       ? t`Messages to ${receivers[0]} are held back`
       : t`Some messages are held back`;
+  if (senders.length === 1 && Array.isArray(only) && only.includes('MsgApp'))
+    return t`${senders[0]} cannot replicate to ${receivers.join(', ')}`;
   const { sides } = networkAt(model, atNs);
   const sideOf = (lane: LaneId): number =>
     sides.findIndex(({ machines, clients }) => machines.includes(lane) || clients.includes(lane));
@@ -194,6 +226,9 @@ function linkNews(
 /** Describes a fault, a violation or a goal in the simulator's words. Returns '' for a logged line. */
 function flagNews({ trace, info }: RunModel, { kind, event, label, description }: Flag): string {
   if (kind === 'goal') return translated(label);
+  // This fault only keeps a live run going.
+  if (trace.kinds[event] === Kind.fault && fieldsOf(trace.text(event, 0))['kind'] === 'continueFaults')
+    return '';
   // In a live run, the effect of a lying disk has only its id until the run is checked.
   if (trace.kinds[event] === Kind.note) return translatedMessage(description);
   const { violations } = info.verdict;

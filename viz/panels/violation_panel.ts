@@ -3,7 +3,9 @@ import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { evidenceOf, explanationOf } from '../model/evidence.ts';
+import type { RunModel } from '../model/run_model.ts';
 import { t, translatedMessage } from '../model/text.ts';
+import { Kind } from '../../sim/trace/kinds.ts';
 import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { isTestRun } from '../../sim/trace/summary/suite.ts';
@@ -84,6 +86,20 @@ function locationOf({ location }: Violation): Child {
     : h('code', { class: 'violation-location' }, ` (${location.file}:${location.line})`);
 }
 
+/**
+ * Returns the event at which a violation happened: one of its operations or its evidence at that time, or
+ * else the last event up to then.
+ */
+export function eventOfViolation(model: RunModel, violation: Violation): number {
+  const { atNs } = violation;
+  const operations = violation.operations.flatMap((id) => model.operations.byId(id) ?? []);
+  const own = [
+    ...operations.flatMap(({ invokeEvent, returnEvent }) => [invokeEvent, returnEvent]),
+    ...evidenceOf(model, violation),
+  ];
+  return own.find((event) => model.trace.timesNs[event] === atNs) ?? Math.max(0, model.facts.eventAt(atNs));
+}
+
 /** The causes that are at most this long before the evidence are shown with it. */
 const beforeNs = 200_000_000;
 const chainNsMin = 1_000_000;
@@ -102,7 +118,14 @@ export function showViolation(session: Session, at: number): void {
     .filter((operation) => operation !== undefined);
   const [illegal] = concerned;
   if (illegal === undefined) {
-    const evidence = evidenceOf(model, violation).filter((event) => event >= 0 && event < model.trace.length);
+    // A check at the run's end records its `violation` event there, long after the violation.
+    const evidence = evidenceOf(model, violation)
+      .filter((event) => event >= 0 && event < model.trace.length)
+      .map((event) =>
+        model.trace.kinds[event] === Kind.violation && model.trace.timesNs[event] !== violation.atNs
+          ? Math.max(0, model.facts.eventAt(violation.atNs))
+          : event,
+      );
     const timesNs = evidence.map((event) => model.trace.timesNs[event] as number);
     const [fromNs, toNs] =
       evidence.length === 0

@@ -31,16 +31,29 @@ export function runName({ seed }: ListedRun): string {
   return t`seed ${seed}`;
 }
 
+/** Returns the first way in which the page can open a run, or null if it can only show its command. */
+export function wayToOpen(
+  subject: TalliedSubject,
+  index: RunIndex,
+): 'server' | 'report' | 'simulator' | null {
+  const { digest, options, saved } = runAt(subject, index);
+  if (digest === null) return null;
+  if (subject.from === resultsAddress && currentToken() !== null) return 'server';
+  if (saved !== undefined && subject.from !== resultsAddress) return 'report';
+  return workerClass() !== undefined && (subject.tally.address ?? options.etcd) === undefined
+    ? 'simulator'
+    : null;
+}
+
 /** Leaves the page for a run, or shows why it cannot. */
 export async function openRun(subject: TalliedSubject, index: RunIndex): Promise<void> {
-  const run = runAt(subject, index);
-  const { seed, digest, options, saved } = run;
+  const [run, way] = [runAt(subject, index), wayToOpen(subject, index)];
+  const { seed, digest, options, saved = '' } = run;
   if (digest === null) showDialog(run, t`This run did not finish, so it has no trace.`);
-  else if (subject.from === resultsAddress && currentToken() !== null)
-    await openOnServer(subject, index, digest);
-  else if (saved !== undefined && subject.from !== resultsAddress)
+  else if (way === 'server') await openOnServer(subject, index, digest);
+  else if (way === 'report')
     location.assign(`./${saved.split('/').map(encodeURIComponent).join('/')}/report.html`);
-  else if (workerClass() !== undefined && (subject.tally.address ?? options.etcd) === undefined) {
+  else if (way === 'simulator') {
     const params = await runParams({ scenario: subject.name, seed, options });
     params.set('digest', digest);
     location.hash = params.toString();

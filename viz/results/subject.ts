@@ -5,7 +5,7 @@ import { group } from 'd3';
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
 import { describeService, noteList } from '../panels/verdict_notes.ts';
-import { openRun, runAt, runName, type TalliedSubject } from './open_run.ts';
+import { openRun, runAt, runName, type TalliedSubject, wayToOpen } from './open_run.ts';
 import { folded, section, shareOfRuns, statusLabels, table, withArrowKeys } from './parts.ts';
 
 function runButton(subject: TalliedSubject, index: RunIndex, kind: string, ...content: Child[]): HTMLElement {
@@ -21,7 +21,7 @@ export function figuresOf(subject: TalliedSubject): HTMLElement {
     { class: 'figures' },
     [...describeService(service), t`${faults} faults in ${runs} runs.`].join(' '),
     ' ',
-    outageRun === undefined
+    outageRun === undefined || wayToOpen(subject, outageRun) === null
       ? null
       : runButton(subject, outageRun, 'chip', t`Open ${runName(runAt(subject, outageRun))}`),
   );
@@ -33,17 +33,20 @@ export function findingCard(
   { id, messages, outcome, runs, examples }: RunFinding,
 ): HTMLElement {
   const [headline, ...details] = messages.map(translatedMessage);
-  const links = examples.map((index, at) => {
-    const run = runAt(subject, index);
-    const name = run.saved === undefined ? runName(run) : t`the report of ${runName(run)}`;
-    if (at > 0) return runButton(subject, index, 'chip', name);
-    return runButton(
-      subject,
-      index,
-      'chip leading',
-      runs === 1 ? t`Open ${name}` : t`Open the smallest run: ${name}`,
-    );
-  });
+  const [smallest] = examples;
+  const links = examples
+    .filter((index) => wayToOpen(subject, index) !== null)
+    .map((index, at) => {
+      const run = runAt(subject, index);
+      const name = run.saved === undefined ? runName(run) : t`the report of ${runName(run)}`;
+      if (at > 0) return runButton(subject, index, 'chip', name);
+      return runButton(
+        subject,
+        index,
+        'chip leading',
+        runs === 1 || index !== smallest ? t`Open ${name}` : t`Open the smallest run: ${name}`,
+      );
+    });
   const bugs = examples.slice(0, 1).flatMap((index) => injectedBugsOf(runAt(subject, index).options.bugs));
   const label = {
     ...statusLabels,
@@ -65,7 +68,9 @@ export function findingCard(
     ),
     h('h3', {}, headline),
     ...details.map((text) => h('p', {}, text)),
-    withArrowKeys(h('p', { class: 'chips' }, ...links)),
+    links.length === 0 && smallest !== undefined
+      ? h('pre', { tabindex: 0 }, runAt(subject, smallest).command)
+      : withArrowKeys(h('p', { class: 'chips' }, ...links)),
   );
 }
 

@@ -3,22 +3,41 @@
  * faults.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { ViewRecorder } from '../../sim/run/machines/view_recorder.ts';
 import { sliceNs } from '../../sim/run/phases/faults.ts';
 import { requestBeforeFork, checkSameBeginning } from '../../sim/search/fork.ts';
+import { arrivalKinds } from '../../sim/services/etcd/builtin/member/single_messages.ts';
+import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
-import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_protocol.ts';
+import type { ForkPoint, LiveState, LiveStop, RunSpec, TraceSlice } from '../model/worker_protocol.ts';
 import { explained, requestOf, SpecError } from './requests.ts';
 import { msg, MessageError, type StructuredMessage } from '../../sim/base/message.ts';
 
-/**
- * `LiveSession.step` gives up after this many scheduler events in a row that add nothing to the trace, such
- * as polls.
- */
-const stepEventsMax = 100_000;
+const sendType = argument('send', 'type');
+const sends: ReadonlySet<number> = new Set([Kind.send, Kind.requestSend, Kind.responseSend]);
+const arrivals: ReadonlySet<number> = new Set([
+  Kind.deliver,
+  Kind.drop,
+  Kind.duplicate,
+  Kind.requestDeliver,
+  Kind.responseDeliver,
+  Kind.requestDrop,
+]);
+
+function isStop(trace: Trace, event: number, stop: LiveStop): boolean {
+  const kind = trace.kinds[event] as number;
+  if (stop === 'event') return true;
+  if (stop === 'message') return sends.has(kind) || arrivals.has(kind);
+  if (kind !== Kind.send)
+    return kind === Kind.fault || kind === Kind.role || (stop === 'traffic' && sends.has(kind));
+  const name = messageTypeNames[trace.arg(event, sendType)];
+  if (name === undefined) return false;
+  return stop === 'election' ? name.includes('Vote') : !name.startsWith('MsgHeartbeat');
+}
 
 /**
  * A run that advances only on request, and appends the user's actions to its fault schedule. The seed and
@@ -102,17 +121,16 @@ export class LiveSession {
       this.run.scheduleFaults([{ kind: 'continueFaults', atNs }]);
   }
 
-  advance(toNs: number): LiveState {
-    this.goTo(toNs);
-    return this.state(0);
-  }
-
-  /** Advances until the trace has at least one more event. */
-  step(): LiveState {
+  /** Advances to `toNs`, or only to the end of the first instant that has a `stop`. */
+  advance(toNs: number, stop?: LiveStop): LiveState {
     const { trace } = this.run;
-    const before = trace.length;
-    for (let i = 0; i < stepEventsMax && trace.length === before && !this.over; i++)
-      this.goTo(this.run.nextNs);
+    if (stop === undefined) this.goTo(toNs);
+    else
+      for (let event = trace.length; this.nowNs < Math.floor(toNs) && !this.over;) {
+        this.goTo(Math.min(toNs, Math.max(this.nowNs + 1, this.run.nextNs)));
+        while (event < trace.length && !isStop(trace, event, stop)) event++;
+        if (event < trace.length) break;
+      }
     return this.state(0);
   }
 
@@ -160,6 +178,8 @@ export class LiveSession {
       views: this.views.take(),
       info: this.run.infoSoFar(),
       nowNs: this.nowNs,
+      quietUntilNs: this.over ? this.nowNs : Math.max(this.nowNs, Math.min(this.run.nextNs, this.endNs) - 1),
+      arrivalsNs: this.run.world.scheduler.timesOf(arrivalKinds),
       over: this.over,
       done,
     };

@@ -85,10 +85,7 @@ function handle(request: WorkerRequest): void {
       postState(live.advance(request.toNs));
       return;
     case 'advance':
-      postState(opened().advance(request.toNs));
-      return;
-    case 'step':
-      postState(opened().step());
+      postState(opened().advance(request.toNs, request.stop));
       return;
     case 'act':
       postState(opened().act(request.actions, request.afterNs));

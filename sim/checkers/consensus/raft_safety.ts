@@ -134,7 +134,7 @@ export class RaftSafety {
         : msg('raft/entry-of-other-term', 'has an entry of term {term} there', { term: held });
     const description = about('leaderWithoutEntry').msg(
       'raft/leader-lacks-entry',
-      '{member} is the leader of term {leaderTerm}, but its log {found}: entry {index} of term {term} was {status} in term {duringTerm}',
+      'entry {index} of term {term} was {status} in term {duringTerm}, but the log of {member}, the leader of term {leaderTerm}, {found}',
       {
         member: this.nameOf(leader),
         leaderTerm,

@@ -9,6 +9,7 @@
  *     facts.progressOf(2)                  every change of its log positions, for drawing lag
  *     facts.losses                         the entries that crashes and truncations removed
  *     facts.elections, facts.snapshots, facts.membershipChanges
+ *     facts.refusalAt(event)               why a member ignored or rejected a message
  *     facts.pathOf(operation)              its entry or ReadIndex round, its steps and its messages
  *
  * Null always means unknown or not applicable, and never zero or none. Lives, elections and lying disks are
@@ -25,6 +26,7 @@ import { type LogRun, runsOf } from './log_shape.ts';
 import { type EntryLoss, readLosses } from './losses.ts';
 import { type OperationPath, PathReader } from './paths.ts';
 import { type LogPositions, type MemberProgress, type ProgressPoint, readProgress } from './progress.ts';
+import { readRefusal, type Refusal } from './refusals.ts';
 
 /** A machine at one moment. For a machine that is no etcd member, `log` and the log positions are null. */
 export interface MemberState extends LogPositions {
@@ -75,6 +77,7 @@ export class TraceFacts {
     snapshots?: readonly SnapshotFact[];
     changes?: readonly MembershipChange[];
     paths?: PathReader;
+    refusals?: Map<number, Refusal | null>;
   } = {};
 
   /** `endNs` is the virtual time at which open spans end. The default is the time of the last event. */
@@ -169,6 +172,12 @@ export class TraceFacts {
   /** The membership changes, in trace order. Null unless `isRecorded()`. */
   get membershipChanges(): readonly MembershipChange[] | null {
     return this.isRecorded() ? (this.cache.changes ??= readMembershipChanges(this.trace, this.lanes)) : null;
+  }
+
+  /** Returns why the receiver ignored or rejected the Raft message that `event` delivers, or null. */
+  refusalAt(event: number): Refusal | null {
+    const refusals = (this.cache.refusals ??= new Map<number, Refusal | null>());
+    return refusals.getOrInsertComputed(event, () => readRefusal(this.trace, this, event));
   }
 
   /** Returns the path of the operation with this id. */

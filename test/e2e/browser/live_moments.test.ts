@@ -3,62 +3,23 @@ import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { detcdIn } from '../../cli/run_here.ts';
 import { axeViolations } from './axe.ts';
-import { drawn, useTool } from './browser.ts';
+import { useTool } from './browser.ts';
+import {
+  actOn,
+  choose,
+  click,
+  clock,
+  labels,
+  machine,
+  nameOf,
+  newest,
+  openMessage,
+  param,
+  playUntil,
+  send,
+  stepTo,
+} from './live_page.ts';
 import { describePage } from './viewer_fixture.ts';
-
-const click = (page: Page, name: string | RegExp) => page.getByRole('button', { name, exact: true }).click();
-const choose = (page: Page, name: string | RegExp) => page.getByRole('menuitem', { name }).first().click();
-const machine = (page: Page, label: string) =>
-  page.locator(`.ring-machines [aria-label*="${label}"]`).first();
-const nameOf = async (page: Page, label: string): Promise<string> =>
-  (await machine(page, label).getAttribute('aria-label'))?.split(':')[0] ?? '';
-const newest = (page: Page) => page.locator('.call-result').first();
-const clock = (page: Page) => page.locator('.ring-bar b').textContent();
-const labels = (page: Page) => page.locator('.ring-labels text').allTextContents();
-const param = (page: Page, name: string) => new URLSearchParams(new URL(page.url()).hash.slice(1)).get(name);
-
-async function actOn(page: Page, name: string, ...entries: readonly (string | RegExp)[]): Promise<void> {
-  const before = param(page, 'acts');
-  await (name === 'cluster' ? click(page, 'Inject fault \u2026') : machine(page, `${name}:`).click());
-  for (const entry of entries) await choose(page, entry);
-  await expect.poll(() => param(page, 'acts')).not.toBe(before);
-}
-
-async function send(page: Page, request: 'put' | 'get'): Promise<void> {
-  await page.locator('.ring-clients [data-lane]').first().click();
-  await choose(page, `${request} a key`);
-  await click(page, 'Send');
-  await newest(page)
-    .filter({ hasText: new RegExp(`${request} a`) })
-    .waitFor();
-}
-
-/** Steps from message to message until `isThere` returns true. */
-async function stepTo(page: Page, isThere: () => Promise<boolean>): Promise<void> {
-  while (!(await isThere())) {
-    await click(page, /^Next message/);
-    await drawn(page);
-  }
-}
-
-/** Plays at the highest speed until `done` resolves. */
-async function playUntil(page: Page, done: Promise<unknown>): Promise<void> {
-  await page.locator('.ring-bar select').selectOption('4');
-  await click(page, 'Play');
-  await done;
-  await click(page, 'Pause');
-}
-
-/** Opens the first message in flight whose name matches. Returns false if there is none. */
-async function openMessage(page: Page, name: RegExp): Promise<boolean> {
-  for (const head of await page.locator('[data-message]').all()) {
-    await head.click({ force: true });
-    if (name.test((await page.locator('.act-menu:not([hidden]) strong').allTextContents()).join()))
-      return true;
-    await page.locator('.ring-news').click();
-  }
-  return false;
-}
 
 describePage('a live cluster, by clicks alone', (stage) => {
   // With reduced motion, the stage starts paused.
@@ -159,7 +120,7 @@ describePage('a live cluster, by clicks alone', (stage) => {
     await click(page, /^Present/);
     await playUntil(page, page.locator('.ring-bar b', { hasText: /^[7-9]/ }).waitFor());
     await send(page, 'get');
-    await playUntil(page, newest(page).filter({ hasText: '= (none)' }).waitFor());
+    await playUntil(page, newest(page).filter({ hasText: 'no such key' }).waitFor());
     expect([await newest(page).isVisible(), await page.locator('.verdict').isVisible()]).toEqual([
       true,
       true,

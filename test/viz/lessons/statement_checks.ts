@@ -190,7 +190,7 @@ const majority: StatementChecks[] = [
       w.inRole('down').length === 2,
     ],
     'c1 puts x = 1.': (w) => w.is(w.at, 'c1 invoke', /^put x = 1 /),
-    'A change counts when more than half of all machines have it.': general,
+    'A change counts only when more than half of all machines have it.': general,
     'That is a *majority*: two of three, or three of five.': general,
   },
   {
@@ -495,8 +495,10 @@ const replication: StatementChecks[] = [
     'The paper does not forward: it redirects the client.': general,
   },
   {
-    'Only one follower has acknowledged the entry.': (w) =>
+    'The leader has synced the entry, and one follower has acknowledged it.': (w) => [
+      w.last(`${w.leader()} syncDone`, /\.wal$/) > w.last(`${w.leader()} append`),
       w.all('deliver MsgAppResp', undefined, w.last(`${w.leader()} append`), w.at).length === 1,
+    ],
     '{} records each follower’s last entry as *matchIndex*.': (w, it) => [
       w.is(w.at, `${it} deliver MsgAppResp`),
       w.arg(arriving(w), 'index') === w.top(it).index,
@@ -651,6 +653,10 @@ const logConflict: StatementChecks[] = [
     'It commits two entries of its own term.': (w) => w.arg(w.shown, 'index') === strayEntry(w).index + 1,
     'Now the logs *conflict*: one index has different terms.': (w) =>
       w.having(strayEntry(w), w.shown).join() === oldLeader(w),
+    'The old leader hears no majority, so etcd’s CheckQuorum makes it step down.': (w) => [
+      w.role(w.cutOff()) === 'leader',
+      w.during(`${w.cutOff()} log`, /quorum is not active/),
+    ],
   },
   {
     'The new leader has crashed.': (w) => w.inRole('down').join() === w.laneName(w.last('role leader')),
@@ -701,7 +707,7 @@ const firstTwo = (w: RunQuery): string => w.cutOff(w.next('fault', /"partition"(
 const figure8: StatementChecks[] = [
   {
     'Links marked “partly blocked” drop appends.': (w) => w.is(w.at, 'fault', /"only":\["MsgApp"\]/),
-    'So entry {} from {} reaches only one follower.': (w, index, it) => [
+    'So entry {} from {} will reach only one follower.': (w, index, it) => [
       oldEntry(w).index === number(index),
       w.leader() === it,
       w.having(oldEntry(w), w.shown).length === 2,
@@ -1059,8 +1065,9 @@ const quota: StatementChecks[] = [
       ];
     },
     'Until an operator *disarms* it, every member rejects puts.': general,
-    'Reads need no space, and deletes and compactions are needed to recover.': (w) => [
-      w.is(w.shown, 'return ok', /^range/),
+    'Reads need no space.': (w) => w.is(w.shown, 'return ok', /^range/),
+    'Deletes and compactions stay allowed, so that the cluster can recover.': (w) => [
+      w.next('return ok', /^delete/) < w.next('invoke', /^alarm/),
       w.next('return ok', /^compact/) < w.next('invoke', /^alarm/),
     ],
   },
@@ -1173,7 +1180,7 @@ const watch: StatementChecks[] = [
       lastReceived(w) + number(count) === number(revision),
     ],
     'Every member keeps that history.': general,
-    'After a compaction, c2 would get an error instead.': general,
+    'Had a compaction discarded it, c2 would get an error.': general,
   },
   {
     'A revision is a position in a history that all members share, so a watch does not depend on one connection.':

@@ -115,20 +115,25 @@ export const wal: StatementChecks[] = [
       w.is(w.at, 'n1 crash tear'),
       lastRecord(step(w, 'walWrite', w.last('requestDeliver'))) === '12: put y = pig, cached',
     ],
-    'Only some of its sectors reach the disk: the record is *torn*.': (w) =>
+    'Some of its sectors on the disk are still zero: the record is *torn*.': (w) =>
       new Set(step(w, 'crash').state.wal.torn?.sectors).size === 2,
-    'The record’s *checksum* (crc) does not match its bytes, so n1 cuts it off.': (w) => {
+    'Its *checksum* (crc) is wrong, and a zeroed sector in the last file shows that it was never synced.': (
+      w,
+    ) => {
       const { change } = step(w, 'readWal');
       const { stored: kept, computed } =
         (change.kind === 'readWal' ? change.cutOff?.checksums : undefined) ?? {};
       return [kept !== computed, lastEntry(step(w, 'readWal')) === '11: put x = owl'];
     },
-    'That is safe: c1 never got a response.': (w) => [
+    'So n1 cuts it off.': (w) => [
       w.run.info.verdict.passed,
       w.all('c1 invoke unknown', /^put y = pig/).length,
     ],
+    'Other damage, like a flipped bit, stops n1.': general,
   },
   {
+    'A new term’s no-op took index 12.': (w) =>
+      step(w, 'response').state.memory?.entries.find(({ index }) => index === 12)?.label === 'no-op',
     'n1 has acknowledged put z = yak, entry 13.': (w) => [
       lastEntry(step(w, 'response')) === '13: put z = yak',
       w.all('c1 invoke ok', /^put z = yak/).length,
@@ -144,18 +149,24 @@ export const wal: StatementChecks[] = [
       lastRecord(step(w, 'response', w.last('responseSend'))) === '13: put z = yak, durable',
       lastEntry(step(w, 'readWal')) === '13: put z = yak',
     ],
-    'It skips the entries up to 11, which would otherwise take effect twice.': (w) => [
+    'It skips the entries up to 11, and applies 12.': (w) => [
+      w.state('n1', w.next('n1 role leader') - 1).applied === 12,
       step(w, 'skip').state.memory?.applied === 11,
       step(w, 'skip').state.memory?.revision === step(w, 'openBackend').state.memory?.revision,
     ],
-    'Entry 13 brings z = yak back.': (w) => [
+    'The commit index 13 was never synced, so entry 13 waits for an election.': (w) => [
+      w.arg(w.at, 'commit') === 12,
+      w.next('n1 role leader') < w.shown,
+    ],
+    'It brings z back {} later.': (w, time) => [
+      time === w.time(),
       step(w, 'store').state.memory?.batch.at(-1)?.value === 'yak',
       w.after('c1 return ok', /^get z.*yak/),
     ],
   },
   {
     'A member syncs the WAL before it responds, and lets the backend lag behind.': general,
-    'After a crash, checksums find a torn record, and the consistent index tells which entries to apply again.':
+    'After a crash, it cuts off only a torn record, and applies the committed entries after the consistent index.':
       general,
   },
 ];

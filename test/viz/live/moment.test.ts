@@ -1,75 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { FaultAction } from '../../../sim/faults/schedule.ts';
-import { runScenario } from '../../../sim/run/run.ts';
-import { actsOn, commonGroup, shapeOf, type Target } from '../../../viz/live/acts.ts';
-import { GrowingTrace } from '../../../viz/live/live_run.ts';
+import { commonGroup, type Target } from '../../../viz/live/acts.ts';
 import { factsAt, messageActs, rowsInFlight } from '../../../viz/live/moment.ts';
 import { Outcome, typeOf } from '../../../viz/model/messages.ts';
-import { specOf } from '../../../viz/model/run_source.ts';
-import type { LiveState, RunSpec } from '../../../viz/model/worker_protocol.ts';
-import { nextMessageNs } from '../../../viz/panels/stage_steps.ts';
+import { targetOfMove } from '../../../viz/panels/stage_steps.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
-import { requestOf } from '../../../viz/worker/requests.ts';
-import { runExported } from '../export_run.ts';
-import '../languages.ts';
-import { columnsOf, modelOfColumns, type RunModel } from '../page_model.ts';
+import { ms, Player } from './player.ts';
 
-const ms = 1e6;
-const idle: RunSpec = {
-  scenario: 'empty-cluster',
-  seed: '1',
-  options: { durationMs: 60_000 },
-  faultSchedule: [],
-};
 const put = { kind: 'call', client: 1, request: { kind: 'put', key: 'a', value: '1' } } as const;
-
-/** A live run that is driven through its menus. */
-class Player {
-  readonly session: LiveSession;
-  model!: RunModel;
-  nowNs = 0;
-  private readonly trace = new GrowingTrace();
-
-  constructor(spec = idle) {
-    this.session = new LiveSession(spec, null);
-    this.wait(1500);
-  }
-
-  get leader(): number {
-    return factsAt(this.model, this.nowNs).leaders[0] ?? 0;
-  }
-
-  wait(forMs: number): LiveState {
-    return this.take(this.session.advance(this.nowNs + forMs * ms));
-  }
-
-  act(actions: readonly FaultAction[]): LiveState {
-    return this.take(this.session.act(actions));
-  }
-
-  menu(target: Target) {
-    return actsOn(target, shapeOf(this.model.info.lanes), factsAt(this.model, this.nowNs));
-  }
-
-  choose(target: Target, id: string): LiveState {
-    return this.act(this.menu(target).find((act) => act.id === id)?.actions ?? []);
-  }
-
-  /** Returns the digests of the finished run, of its link and of its export. */
-  digests(): Set<string> {
-    const { info } = this.session.finish();
-    return new Set(
-      [info, runScenario(requestOf(specOf(info))).info, runExported(info)].map(({ digest }) => digest),
-    );
-  }
-
-  private take(state: LiveState): LiveState {
-    this.trace.append(state.slice);
-    this.nowNs = state.nowNs;
-    this.model = modelOfColumns(columnsOf(state.info, this.trace.columns()));
-    return state;
-  }
-}
 
 const member = (number: number): Target => ({ kind: 'member', member: number, life: 'up' });
 
@@ -123,19 +60,22 @@ describe('one message in flight', { tags: 'slow' }, () => {
     const { sentNs, endNs, outcomes } = model.messages;
     const times = [...sentNs, ...endNs.filter((_, row) => outcomes[row] !== Outcome.inFlight)];
     const steps: number[] = [];
-    for (let atNs = nextMessageNs(model, -1); atNs !== undefined; atNs = nextMessageNs(model, atNs))
-      steps.push(atNs);
+    const step = (fromNs: number, direction: 1 | -1) =>
+      targetOfMove(model, fromNs, { kind: 'step', to: 'message', direction });
+    for (let atNs = step(-1, 1); atNs !== undefined; atNs = step(atNs, 1)) steps.push(atNs);
+    expect(steps.slice(1).map((atNs) => step(atNs, -1))).toEqual(steps.slice(0, -1));
     expect(steps).toEqual([...new Set(times)].sort((a, b) => a - b));
   });
 });
 
 describe('the menu of a member', { tags: 'slow' }, () => {
-  it('starts with six actions, and offers a timeout only to a follower', () => {
+  it('starts with the common actions, and offers a timeout only to a follower', () => {
     const player = new Player();
     const common = (number: number): string[] =>
       player.menu(member(number)).flatMap(({ id, group }) => (group === commonGroup ? id : []));
     expect(common((player.leader % 3) + 1)).toEqual([
       'power',
+      'elect',
       'isolate',
       'pause',
       'time-out',
@@ -144,11 +84,11 @@ describe('the menu of a member', { tags: 'slow' }, () => {
     ]);
     expect(common(player.leader)).toEqual([
       'power',
+      'replicate',
       'isolate',
       'pause',
       'heal-links',
       'call-put',
-      'call-get',
     ]);
   });
 

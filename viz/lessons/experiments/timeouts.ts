@@ -83,7 +83,7 @@ export const timeouts = defineExperiment('timeouts', {
   text: 'One of four members is down, and the other three start without a leader. Every message takes 0.2 s. The election is repeated 200 times, each with random timeouts of its own, and the rows show the first five. In etcd, the longest timeout is always about twice the shortest.',
   tasks: [
     translatable('Narrow the range. How many elections need a second attempt?'),
-    translatable('Widen it until split votes are rare. What does that cost?'),
+    translatable('Widen it. How many votes still split, and what does the gain cost?'),
   ],
   controls: {
     timeout: {

@@ -26,7 +26,7 @@ import type {
 const keysMax = 4;
 const leasesMax = 4;
 /** Deleted keys stay in the index until a compaction, so the search for live keys is bounded. */
-const keysVisitedMax = 64;
+const keysVisitedMax = 256;
 const committedEntriesMax = 20;
 const entriesMax = 56;
 const textMax = 24;
@@ -74,15 +74,17 @@ export class MemberViewer {
     const version = store.currentRevision;
     if (this.copy?.store === store && this.copy.view.version === version) return this.copy.view;
     const values: [string, string][] = [];
-    let visited = 0;
+    let [visited, keyCount] = [0, 0];
     store.visitHistories((key, generations) => {
+      const isLive = generations.at(-1)?.ended !== true;
+      keyCount += Number(isLive);
       const pair =
-        generations.at(-1)?.ended === true ? undefined : unlessDamaged(() => store.pairAt(key, version));
+        isLive && values.length < keysMax ? unlessDamaged(() => store.pairAt(key, version)) : undefined;
       // The key stays whole, because it identifies the value.
       if (pair !== undefined) values.push([toText(key), shorten(pair.value)]);
-      return values.length < keysMax && ++visited < keysVisitedMax;
+      return ++visited < keysVisitedMax;
     });
-    this.copy = { store, view: { version, values: Object.fromEntries(values) } };
+    this.copy = { store, view: { version, values: Object.fromEntries(values), keyCount } };
     return this.copy.view;
   }
 

@@ -9,7 +9,7 @@ const [sendTo, sendType] = [argument('send', 'to'), argument('send', 'type')];
 const [requestTo, responseTo] = [argument('requestSend', 'to'), argument('responseSend', 'to')];
 
 /** The scheduler events whose `a` is a send event. A duplicate shares the fate of its original. */
-const arrivals: ReadonlySet<number> = new Set([
+export const arrivalKinds: ReadonlySet<number> = new Set([
   Ev.message,
   Ev.messageCopy,
   Ev.snapshot,
@@ -48,7 +48,7 @@ export class MessagesInFlight implements SingleMessages {
 
   private arrivalOf(choice: MessageChoice): (kind: number, target: number, a: number) => boolean {
     const sendEvent = this.sendEventOf(choice);
-    return (kind, _, a) => sendEvent !== undefined && a === sendEvent && arrivals.has(kind);
+    return (kind, _, a) => sendEvent !== undefined && a === sendEvent && arrivalKinds.has(kind);
   }
 
   private sendEventOf({ from, to, type, skip }: MessageChoice): number | undefined {

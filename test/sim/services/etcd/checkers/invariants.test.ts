@@ -52,7 +52,7 @@ describe('leader completeness', () => {
     expect(found(checks)).toEqual([]);
     checks.onLeader(3, 4, none);
     expect(found(checks)).toEqual([
-      'leaderCompleteness: n3 is the leader of term 4, but its log does not have it: entry 7 of term 2 was committed in term 2',
+      'leaderCompleteness: entry 7 of term 2 was committed in term 2, but the log of n3, the leader of term 4, does not have it',
     ]);
   });
 
@@ -121,7 +121,7 @@ describe('no acknowledged write lost', () => {
     checks.onAcked(2, 9, 2);
     checks.onLeader(3, 3, (index) => (index === 9 ? 1 : -1));
     expect(found(checks)).toEqual([
-      'ackedWrites: n3 is the leader of term 3, but its log has an entry of term 1 there: entry 9 of term 2 was acknowledged to a client in term 2',
+      'ackedWrites: entry 9 of term 2 was acknowledged to a client in term 2, but the log of n3, the leader of term 3, has an entry of term 1 there',
     ]);
   });
 });
