@@ -62,6 +62,7 @@ const [ringHeightMin, clientsHeight] = [96, 44];
 /** A client's card needs this much width. */
 const clientPitchMin = 140;
 const clientsMax = 6;
+const lowHeight = 330;
 const legendHeight = 26;
 
 /** The state of an element, from which its next frame continues. */
@@ -135,10 +136,28 @@ export class Ring {
     const { model, atNs, view } = this;
     const { plain } = view;
     const machines = model.machines.map((lane) => machineState(model, lane, atNs, plain));
-    const focus = view.focus ?? { subjects: plain === null ? subjectsOf(machines, canvas) : ['values'] };
-    const clients = this.clientsFor(
-      Math.max(1, Math.min(clientsMax, Math.floor(canvas.width / clientPitchMin))),
-    );
+    const wanted: StageFocus = view.focus ?? {
+      subjects: plain === null ? subjectsOf(machines, canvas) : ['values'],
+    };
+    // In a low picture, values, a log and clients together would leave no room for the circles. A lesson
+    // refers to its values.
+    const { subjects } = wanted;
+    const isCrowded =
+      canvas.isSmall &&
+      canvas.height < lowHeight &&
+      plain === null &&
+      view.goal === undefined &&
+      subjects.includes('log') &&
+      subjects.includes('values');
+    const lighter =
+      view.focus === undefined
+        ? { subjects: subjects.filter((each) => each !== 'values') }
+        : { ...wanted, hidesClients: true };
+    const focus: StageFocus = isCrowded ? lighter : wanted;
+    const clients =
+      focus.hidesClients === true
+        ? []
+        : this.clientsFor(Math.max(1, Math.min(clientsMax, Math.floor(canvas.width / clientPitchMin))));
     const connections = this.connectionsOf(clients, machines, focus);
     const { marked = [], lit } = view.highlight ?? {};
     const suspects = machines.flatMap(({ lane, view: own }) =>
@@ -192,7 +211,6 @@ export class Ring {
   }
 
   private clientsFor(room: number): readonly Lane[] {
-    if (this.view.focus?.hidesClients === true) return [];
     const { clients } = this.model;
     const wanted = (this.view.clients ?? []).slice(0, room);
     const isChosen = ({ name }: Lane): boolean => wanted.includes(name);

@@ -89,10 +89,16 @@ export async function elect(live: LiveRun, member: number, afterNs: number): Pro
       () => syncNsMax,
     );
   }
-  for (let attempt = 0; attempt < attemptsMax && !leads() && live.canAdvance; attempt++) {
-    const { term } = stateOf(member);
-    await campaign(); // oxlint-disable-line no-await-in-loop
-    if (stateOf(member).term === term) break;
+  const rolesOf = (): number => live.model.facts.lifeOf(member).roles.length;
+  let attempts = 0;
+  const endNs = live.nowNs + waitNsMax;
+  // oxlint-disable no-await-in-loop -- each attempt determines whether another is needed
+  while (!leads() && live.canAdvance && live.nowNs < endNs) {
+    const [{ term }, roles] = [stateOf(member), rolesOf()];
+    await campaign();
+    // A member that has just started cannot campaign before it has applied its log.
+    if (rolesOf() === roles) await live.advanceTo(live.nowNs + 3 * silenceNs);
+    else if (stateOf(member).term === term || ++attempts === attemptsMax) break;
   }
   return leads();
 }

@@ -177,6 +177,7 @@ function faultNews(model: RunModel, { event, events, atNs }: Flag, clients?: rea
   if (trace.kinds[event] !== Kind.fault) return '';
   const fault = fieldsOf(trace.text(event, 0)) as ScheduledFault;
   if (fault.kind === 'heal') return t`The network heals`;
+  if (fault.kind === 'dropMessage' && events.length > 1) return t`${events.length} messages are dropped`;
   if (fault.kind === 'release') return t`Some links heal`;
   if (fault.kind === 'partition' || fault.kind === 'hold') return linkNews(model, fault, atNs);
   if (!('member' in fault) || typeof fault.member !== 'number') return '';

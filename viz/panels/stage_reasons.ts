@@ -53,7 +53,7 @@ function describeReason(model: RunModel, { reason, from }: Refusal): string {
     case 'longerLog':
       return t`its log ends at ${reason.lastIndex}, and that of ${sender} at ${reason.candidateIndex}`;
     case 'gap':
-      return t`it lacks entry ${reason.previousIndex}, which comes before it`;
+      return t`it lacks the preceding entry ${reason.previousIndex}`;
     case 'conflict':
       return t`its entry ${reason.index} has term ${reason.term}, and the leader\u2019s has term ${reason.leaderTerm}`;
   }
@@ -94,15 +94,14 @@ export function describeStorm(model: RunModel, { lane, from, reason }: Refusal):
 
 /** Describes the entries that a leader's append or snapshot has replaced. */
 export function describeOverwrite(model: RunModel, loss: EntryLoss): string {
-  const { lane, firstIndex, lastIndex, runs, event } = loss;
+  const { lane, firstIndex, lastIndex, event } = loss;
   const write = logBefore(model, loss)?.entries.find(
     ({ index, isInternal }) => index >= firstIndex && isInternal !== true,
   );
   const [name, leader] = [laneName(model, lane), model.facts.stateAt(lane, event).leader ?? 0];
   const entries = describeEntries(firstIndex, lastIndex);
   const what = write === undefined ? entries : `${entries} (${translated(write.command)})`;
-  const term = runs[0]?.term ?? '?';
   return leader === 0
-    ? t`The leader overwrites ${what} of term ${term} on ${name}`
-    : t`${laneName(model, leader)} overwrites ${what} of term ${term} on ${name}`;
+    ? t`The leader overwrites ${what} on ${name}`
+    : t`${laneName(model, leader)} overwrites ${what} on ${name}`;
 }

@@ -215,18 +215,16 @@ describePage('a lecture with a live cluster', (stage) => {
     await replicate('n5');
     await skip();
     await act(actOn(page, 'n5', /^crash/));
-    await act(actOn(page, 'n1', /^start/));
     await elect('n1');
     await replicate('n1', 'n3');
     await skip();
     // A majority has the put, and it is still not committed.
     expect(await copies()).toEqual([column, column, column]);
     await act(actOn(page, 'n1', /^crash/));
-    await act(actOn(page, 'n5', /^start/));
     await elect('n5');
     await replicate('n5', 'n1', 'n2', 'n3', 'n4');
     await skip();
-    expect(await news(page)).toMatch(/^n5 overwrites entr.*\(a = 1\) of term \d on n[23]$/);
+    expect(await news(page)).toMatch(/^n5 overwrites entr.*\(a = 1\) on n[23]$/);
     expect(await copies()).toEqual([column]);
     expect(actions).toBeLessThanOrEqual(25);
     await click(page, 'Finish and check');

@@ -47,6 +47,9 @@ describePage('the learner’s place', (stage) => {
     expect(await page.locator('.lesson-card .is-finished').count()).toBe(2);
     expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
     await page.locator('.lesson-card').first().click();
+    page.once('dialog', (dialog) => void dialog.dismiss());
+    await page.getByRole('button', { name: 'Clear my answers' }).click();
+    page.once('dialog', (dialog) => void dialog.accept());
     await page.getByRole('button', { name: 'Clear my answers' }).click();
     await page.waitForSelector('.choice:enabled');
     expect(errors).toEqual([]);

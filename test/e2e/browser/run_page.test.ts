@@ -49,10 +49,9 @@ describePage('a run’s page', (stage) => {
     await page.evaluate(`window.left = new WeakRef(document.querySelector('.timeline'))`);
     await page.evaluate(`location.hash = ''`);
     await page.locator('.entry-card').first().waitFor();
-    const session = await page.context().newCDPSession(page);
     await expect
       .poll(async () => {
-        await session.send('HeapProfiler.collectGarbage');
+        await page.requestGC();
         return page.evaluate('window.left.deref() === undefined');
       })
       .toBe(true);

@@ -44,7 +44,12 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
       trace.kinds[event] === Kind.write && trace.text(event, 0).endsWith('.wal');
     const write = trace.kinds.findLastIndex((_, event) => isOfWal(event) && trace.arg(event, 2) > 40);
     inject(player, 10, { kind: 'crash', member: 1, mode: 'keep' });
-    inject(player, 10, FLIP);
+    inject(player, 10, {
+      kind: 'diskRot',
+      member: 1,
+      file: trace.text(write, 0),
+      bits: [8 * (trace.arg(write, 1) + 30)],
+    });
     inject(player, 3000, { kind: 'restart', member: 1 });
     expect(player.model.facts.lifeOf(1).gaps.at(-1)).toMatchObject({
       kind: 'failed',
@@ -88,7 +93,14 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
     inject(player, 1, ...replicateOnly(leader, [longer], shapeOf(player.model.info.lanes)));
     put(player, '1');
     inject(player, 1, { kind: 'crash', member: leader, mode: 'drop' });
-    inject(player, 3000, ...[longer, shorter].map((member) => ({ kind: 'electionTimeout', member })));
+    // The first timeout only ends the longer log's trust in the dead leader, because its requests are lost.
+    inject(
+      player,
+      20,
+      { kind: 'partition', from: [longer], to: [shorter] },
+      { kind: 'electionTimeout', member: longer },
+    );
+    inject(player, 3000, { kind: 'heal' }, { kind: 'electionTimeout', member: shorter });
     expect(refusalsOf(player)).toContainEqual(
       expect.objectContaining({ from: shorter, reason: expect.objectContaining({ kind: 'longerLog' }) }),
     );
@@ -112,7 +124,7 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
     const player = cluster(1);
     for (const value of ['1', '2', '3']) put(player, value);
     call(player, { kind: 'compact', revision: 3 });
-    expect(call(player, { kind: 'get', key: 'x', revision: 3 }).response['value']).toBe('2');
+    expect(call(player, { kind: 'get', key: 'x', revision: 3 }).result).toContain('x = 2');
     expect(call(player, { kind: 'get', key: 'x', revision: 2 }).status).not.toBe(Status.ok);
     call(player, { kind: 'delete', key: 'y' });
     expect(stateOf(player, 1).revision).toBe(4);
@@ -124,7 +136,7 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
     put(player, '1');
     inject(player, 1, { kind: 'partition', from: [player.leader, other], to: [via] });
     put(player, '2');
-    expect(call(player, { kind: 'get', key: 'x', serializable: true, via }).response['value']).toBe('1');
+    expect(call(player, { kind: 'get', key: 'x', serializable: true, via }).result).toContain('x = 1');
   });
 
   it('lease: a new leader restarts the TTL, so the key outlives it', () => {
