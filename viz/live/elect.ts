@@ -89,15 +89,19 @@ export async function elect(live: LiveRun, member: number, afterNs: number): Pro
       () => syncNsMax,
     );
   }
-  const rolesOf = (): number => live.model.facts.lifeOf(member).roles.length;
+  const campaigns = (): number =>
+    live.model.facts
+      .lifeOf(member)
+      .roles.filter(({ role }) => role === 'preCandidate' || role === 'candidate').length;
   let attempts = 0;
   const endNs = live.nowNs + waitNsMax;
   // oxlint-disable no-await-in-loop -- each attempt determines whether another is needed
   while (!leads() && live.canAdvance && live.nowNs < endNs) {
-    const [{ term }, roles] = [stateOf(member), rolesOf()];
+    const [{ term }, before] = [stateOf(member), campaigns()];
     await campaign();
+    if (leads()) break;
     // A member that has just started cannot campaign before it has applied its log.
-    if (rolesOf() === roles) await live.advanceTo(live.nowNs + 3 * silenceNs);
+    if (campaigns() === before) await live.advanceTo(live.nowNs + 3 * silenceNs);
     else if (stateOf(member).term === term || ++attempts === attemptsMax) break;
   }
   return leads();

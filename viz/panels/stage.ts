@@ -284,7 +284,7 @@ export class Stage {
         () => this.move({ kind: 'step', to: 'message', direction: 1 }),
         'plain ring-message',
       ),
-      button(t`+1 s`, t`Skip one second (End)`, () => this.move(skipAhead), 'plain ring-skip'),
+      button(t`+1 s`, t`+1 s: skip ahead (End)`, () => this.move(skipAhead), 'plain ring-skip'),
       this.slider,
       this.clock,
       this.speed,

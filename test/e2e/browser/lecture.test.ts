@@ -259,7 +259,7 @@ describePage('a lecture with a live cluster', (stage) => {
     await skip();
     expect(await news(page)).toMatch(/^A storm: n\d has committed another entry \d/);
     const before = await nowNs(page);
-    await click(page, /^Skip one second/);
+    await click(page, /skip ahead/);
     await settled(page);
     expect(await nowNs(page)).toBeCloseTo(before + 1e9, -7);
     await page.close();
