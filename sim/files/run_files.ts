@@ -3,7 +3,17 @@
  * HTML report.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { threadId } from 'node:worker_threads';
@@ -142,13 +152,19 @@ export function releaseDirectory(directory: string): void {
 
 /** Creates a file and its directory. Returns false if the file exists. Throws UsageError on other errors. */
 export function createExclusively(path: string, text: string): boolean {
+  let descriptor: number | undefined;
   try {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text, { flag: 'wx' });
+    descriptor = openSync(path, 'wx');
+    writeFileSync(descriptor, text);
     return true;
   } catch (error) {
-    if (existsSync(path)) return false;
+    // A full disk may have room for the name, but not for the text. Others would take that file for a claim.
+    if (descriptor !== undefined) ignoringErrors(() => rmSync(path));
+    else if (existsSync(path)) return false;
     throw writeError(`${dirname(path)}: can't write there`, error);
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 
