@@ -7,12 +7,11 @@ import { toText } from '../../core/base/bytes.ts';
 import { parentOf } from '../../core/ports.ts';
 import type { LaneId } from '../base/lane.ts';
 import { argument, diskErrorNames, Kind } from '../trace/kinds.ts';
+import { isSensitiveFile } from '../trace/redaction/sensitive_names.ts';
 import type { CrashOutcome, Loss } from '../world/disk/power_loss.ts';
 import { abridge, actionAt, type Capture, type FileChange, isText, type LocalAction } from './action.ts';
 
 const dataLabelMax = 36;
-/** The contents of such a file may be a bare credential, which redaction could not recognize. */
-const secretPath = /secret|token|key|cred|pass|auth|session|\.pem$|\.env/i;
 
 /** Whether a file is SQLite's WAL index. SQLite rebuilds it after a crash, so its changes explain nothing. */
 const isWalIndex = (path: string): boolean => path.endsWith('-shm');
@@ -70,7 +69,7 @@ function writeOf({ trace, recorder }: Capture, event: number): FileChange | unde
   // A write without data only gives the file its name.
   if (bytes === 0) return { kind: 'create', path };
   if (firstBytes === undefined) return undefined;
-  const data = isText(firstBytes) && !secretPath.test(path) ? abridge(toText(firstBytes), dataLabelMax) : '';
+  const data = isText(firstBytes) && !isSensitiveFile(path) ? abridge(toText(firstBytes), dataLabelMax) : '';
   return data === '' ? { kind: 'write', path, bytes } : { kind: 'writeText', data, path };
 }
 

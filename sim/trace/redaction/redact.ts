@@ -4,6 +4,7 @@
  *
  *     headers and fields     authorization, cookie, and names such as password, secret, token and api_key,
  *                            with everything that is nested under them
+ *     keys of a store        the values of a key with such a name in its path, wherever they are quoted
  *     text                   `password=x`, `"token": "x"`, `Bearer x`, DSNs, signed URLs, Redis's AUTH
  *     SQL                    `PASSWORD 'x'`, `crypt('x', ...)`, and the values of a column with such a name
  *     well-known formats     JSON web tokens, PEM private keys, and the keys of some large vendors
@@ -22,21 +23,17 @@ import { KnownSecrets, secretLengthMin } from './known_secrets.ts';
 import { findKeyParts, mayHaveKey, privateKeyPattern } from './private_keys.ts';
 import { isLogLine } from '../replay_match.ts';
 import type { RunInfo } from '../run_info.ts';
+import { isSensitiveName, keyNames, names, sensitivePartsOf } from './sensitive_names.ts';
 import { replaceLiterals } from './sql_literals.ts';
 import { type Trace, withStrings } from '../trace.ts';
 import { parseExactJson } from '../literals.ts';
 import { isMessage } from '../../base/message.ts';
 
 const placeholder = '[redacted]';
-const keyNames =
-  '(?:api|access|private|secret|signing|encryption|master|auth|subscription|account|licen[sc]e|functions|app|application|hmac)[_-]?key';
-/** The end of a sensitive name. `client_assertion` is one, and Node's error code ERR_ASSERTION is not. */
-const names = String.raw`(?:(?:pass(?:word|wd|phrase|code)|pwd|secret|token|credential|authorization|cookie|signature|jwt|${keyNames})s?|session[_-]?id|[_-](?:pass|auth|authentication|sig|hmac|otp|csrf)|(?<!err)[_-]assertion)(?:[_-]?(?:hash|digest|confirm(?:ation)?|value|base(?:64)?|b64|hex|\d{1,3}))?`;
 const prefix = String.raw`[\w.-]{0,40}?`;
 /** These names also occur in prose, so they count only before a quoted or nested value. */
 const quotedNames = String.raw`(?:${names}|\b(?:pass|otp))`;
 const assigns = String.raw`(?:: string =|=>|[!=]==?|[:=]|\?\?|\|\|)`;
-const secretName = new RegExp(`(?:${names}|^(?:pass|auth|authentication|otp|creds))$`, 'i');
 /** Under a sensitive name, the values of these fields are replaced, but their other copies are not. */
 const descriptiveName =
   /(?:user|name|login|mail|id|type|kind|host|url|uri|path|scope|role|owner|holder|region|at)s?$/i;
@@ -106,6 +103,9 @@ const depthMax = 64;
 /** The fields of detcd's own data that identify a property, a message or a group of failures. */
 const identifiers = new Set(['id', 'messageId', 'property', 'signature', 'digest']);
 
+/** The fields that hold a value of the `key` next to them. */
+const valueFields = new Set(['value', 'expected']);
+
 /** The place of a value in a tree of data. */
 interface Place {
   /** The field that holds it. */
@@ -122,6 +122,8 @@ export class Redactor {
   private readonly known = new KnownSecrets();
   /** The texts that were between the BEGIN and the END of a private key. */
   private readonly keyLines = new Set<string>();
+  /** The values of a store's sensitive keys. Unlike `known`, this has the short ones and the plain words. */
+  private readonly stored = new Set<string>();
   /** Set while credentials are only collected. A replaced copy would hide the context of the next. */
   private isLearning = false;
   private isLearningSettings = false;
@@ -137,6 +139,7 @@ export class Redactor {
   learnFrom({ info, trace }: RunFile): this {
     this.learn(() => {
       for (const lines of linesByLane(trace)) this.learnKeys(lines);
+      this.learnReads(trace);
       this.info(info);
       for (const text of trace.strings) this.text(text);
     });
@@ -183,7 +186,7 @@ export class Redactor {
     // The client's name marks a note as a log line.
     else if (this.keyLines.has(text)) return (/^c\d+ /.exec(text)?.[0] ?? '') + placeholder;
     // Known values go first, because a pattern may match only the first word of one.
-    const rest = this.isLearning ? text : this.known.replaceIn(text, placeholder);
+    const rest = this.isLearning ? text : this.replaceStored(this.known.replaceIn(text, placeholder));
     if (rest === text && !mayHaveSecret.test(text)) return text;
     const parsed = parseJson(text);
     if (parsed !== undefined) {
@@ -192,7 +195,7 @@ export class Redactor {
     }
     patterns ??= compilePatterns();
     const withoutSql = replaceLiterals(rest, (column, value) =>
-      secretName.test(column) && !(isSource && /^\d/.test(value)) ? this.secret(column, value) : value,
+      isSensitiveName(column) && !(isSource && /^\d/.test(value)) ? this.secret(column, value) : value,
     );
     return (isSource ? patterns.source : patterns.text).reduce(
       (done, pattern) =>
@@ -208,19 +211,59 @@ export class Redactor {
   /** Redacts the keys and values of a store. */
   pairs(pairs: readonly (readonly [key: string, value: string])[]): [key: string, value: string][] {
     const redact = (): [string, string][] =>
-      pairs.map(([key, value]) => [this.text(key), this.value(value, this.placeOfKey(key, 0)) as string]);
+      pairs.map(([key, value]) => [this.text(key), this.storedValue(key, value)]);
     this.learn(redact);
     return redact();
   }
 
-  /** Returns the place of a store's value. Each part of its key's path is a name for what follows it. */
-  private placeOfKey(key: string, depth: number): Place {
-    const parts = key.split(/[/:.]/);
-    const at = parts.findIndex((part) => secretName.test(part));
-    const [under, next = ''] = at < 0 ? [] : parts.slice(at);
+  /** Returns the sensitive name in the path of a store's key, if there is one. */
+  private sensitiveNameIn(key: string): string | undefined {
+    const [under, next = ''] = sensitivePartsOf(key);
     // `tokens/ann` names an owner, and `tokens/f3Xk91LmQa7z` is itself the credential.
     if (under !== undefined && /^(?=.*\d[a-z])[\w+=-]{12,}$/i.test(next)) this.secret(under, next);
-    return { name: parts.at(-1) ?? '', under, isOwn: false, depth };
+    return under;
+  }
+
+  /** Redacts the value of a store's key. */
+  private storedValue<Value>(key: string, value: Value, depth = 0): Value | string {
+    const under = this.sensitiveNameIn(key);
+    if (under === undefined || typeof value !== 'string')
+      return this.value(value, { name: 'value', under, isOwn: false, depth }) as Value;
+    const shown = this.secret(under, value);
+    if (shown !== value) this.stored.add(value);
+    return shown;
+  }
+
+  /** Collects the values that were read from sensitive keys. A response does not repeat its key. */
+  private learnReads(trace: Trace): void {
+    const keys = new Map<number, string>();
+    for (let event = 0; event < trace.length; event++) {
+      const kind = trace.kinds[event];
+      if (kind !== Kind.invoke && kind !== Kind.return) continue;
+      const name = kind === Kind.invoke ? 'invoke' : 'return';
+      const operation = trace.arg(event, argument(name, 'operation'));
+      const key = keys.get(operation);
+      if (name === 'return' && key === undefined) continue;
+      const text = trace.text(event, argument(name, 'text'));
+      if (key !== undefined)
+        this.storedValue(key, (parseJson(`{"value":${text}}`) as { value?: unknown } | undefined)?.value);
+      else if (mayHaveSecret.test(text)) {
+        const { key: named } = Object(parseJson(text)) as { readonly key?: unknown };
+        if (typeof named === 'string') keys.set(operation, named);
+      }
+    }
+  }
+
+  /** Replaces the stored values that a text quotes, or gives as `key = value`. */
+  private replaceStored(text: string): string {
+    if (this.stored.size === 0) return text;
+    return text
+      .replaceAll(/(?<=")[^"\\]+(?=\\*")(?!\\*":)/g, (value) =>
+        this.stored.has(value) ? placeholder : value,
+      )
+      .replaceAll(/(?<![^\s(])([^\s(]{1,256}) = ([^\s,)]+)/g, (all, key: string, value: string) =>
+        this.stored.has(value) && sensitivePartsOf(key).length > 0 ? `${key} = ${placeholder}` : all,
+      );
   }
 
   private learnKeys(texts: readonly string[]): void {
@@ -260,8 +303,9 @@ export class Redactor {
   private value(value: unknown, place: Place): unknown {
     const { name, isOwn, depth } = place;
     if (depth > depthMax) return placeholder;
-    const isNamed = !isOwn && (secretName.test(name) || this.isSecretSetting(name, value));
+    const isNamed = !isOwn && (isSensitiveName(name) || this.isSecretSetting(name, value));
     const under = isNamed ? name : place.under;
+    if (valueFields.has(name) && !this.isLearning && this.stored.has(value as string)) return placeholder;
     if (typeof value === 'string')
       return under === undefined
         ? this.text(value, depth, isOwn && name === 'lines')
@@ -286,18 +330,17 @@ export class Redactor {
     }
     const isOwnMessage = isMessage(value);
     const { key: storeKey } = value as { readonly key?: unknown };
-    const ofKey = typeof storeKey === 'string' ? this.placeOfKey(storeKey, depth + 1) : undefined;
+    const isSensitive = typeof storeKey === 'string' && this.sensitiveNameIn(storeKey) !== undefined;
     let isChanged = false;
     const entries = Object.entries(value).map(([key, each]: [string, unknown]) => {
       // The fields of a message may have a user's names. But `token` is a fencing token or an id there.
       const isOwnKey = isOwnMessage || (isOwn && (name !== 'fields' || key === 'token'));
       if (isOwnKey && identifiers.has(key)) return [key, each];
       const shownKey = isOwnKey || this.isLearning ? key : this.known.replaceIn(key, placeholder);
-      const isStored = key === 'value' && ofKey?.under !== undefined;
-      const redacted = this.value(
-        each,
-        isStored ? ofKey : { name: key, under, isOwn: isOwnKey, depth: depth + 1 },
-      );
+      const redacted =
+        isSensitive && valueFields.has(key)
+          ? this.storedValue(storeKey, each, depth + 1)
+          : this.value(each, { name: key, under, isOwn: isOwnKey, depth: depth + 1 });
       isChanged ||= shownKey !== key || !Object.is(redacted, each);
       return [shownKey, redacted];
     });

@@ -160,3 +160,23 @@ it('keeps a path that is as long as a line of a PEM key', () => {
   const [path, line] = ['tmp/TestAdd1/', 'MIIEvQIBADAN'].map((start) => start.padEnd(64, 'a'));
   expect([path, line].map((each = '') => redactText(each))).toEqual([path, '[redacted]']);
 });
+
+describe.for(['db/password/name', 'db/password/orders'])('the value of %s', (key) => {
+  it.for(['Fake0xQz4Lm2Xv', 'hunter', 'pw'])('is redacted in every form if it is %s', (value) => {
+    const shown = new Redactor().redact([
+      JSON.stringify({ kind: 'compareAndSwap', key, expected: value, value: 'next' }),
+      JSON.stringify(value),
+      `appends entry 7 (put ${key} = ${value}) of term 2`,
+      `nothing wrote "${value}" afterwards`,
+      'put db/host = "kept"',
+    ]);
+    expect(shown.map((text) => text.includes(value) || text.includes('kept'))).toEqual([
+      false,
+      false,
+      false,
+      false,
+      true,
+    ]);
+    expect(new Redactor().pairs([[key, value]])).toEqual([[key, '[redacted]']]);
+  });
+});
