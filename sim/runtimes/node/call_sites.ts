@@ -9,12 +9,20 @@
  *
  * The nearest stack with a frame of the user's own code wins. V8 continues a stack with the functions that
  * await it. Stacks are formatted only when they are needed.
+ *
+ * The replay must equal its run, so this uses no async hook. With one, Node would put ids on promises, use
+ * more ids, and take other paths through its streams.
  */
-import { createHook, executionAsyncResource } from 'node:async_hooks';
+import { executionAsyncId } from 'node:async_hooks';
+import thread from 'node:process';
+import type { promiseHooks as PromiseHooks } from 'node:v8';
 import { framesOf, isInPool, userFrames } from '../../run/world/location.ts';
+import { internalBinding, requireInternal } from './internals.ts';
 import type { NamedCall } from './protocol.ts';
+import { defineLike } from './shapes.ts';
 
-interface Origin {
+/** The stack that created an asynchronous resource, and the resource that was running then. */
+export interface Origin {
   readonly error: Error;
   readonly parent: Origin | undefined;
   readonly depth: number;
@@ -27,56 +35,88 @@ const depthMax = 60;
 /** The awaiting functions come last, after a library's frames and those of the simulated event loop. */
 const framesMax = 100;
 
+const { async_id_fields: asyncIds, constants } = internalBinding('async_wrap') as {
+  readonly async_id_fields: Float64Array;
+  readonly constants: { readonly kAsyncIdCounter: number };
+};
+const { overrideStackTrace, defaultPrepareStackTrace } = requireInternal('internal/errors') as {
+  readonly overrideStackTrace: WeakMap<Error, unknown>;
+  readonly defaultPrepareStackTrace: unknown;
+};
+// `node:v8` would load Node's streams, before their timers are replaced.
+const promiseHooks = requireInternal('internal/promise_hooks') as typeof PromiseHooks;
+const formatStack: unknown = Reflect.get(Error, 'prepareStackTrace') ?? defaultPrepareStackTrace;
+
+/** The origins of promises. */
 const origins = new WeakMap<object, Origin>();
+/** The origins of the current turn's ticks, by async id. */
+const tickOrigins = new Map<number, Origin>();
 let users = 0;
+let removeHooks = (): void => undefined;
+/** The origin of the promise or the microtask whose callback is running. */
+let reacting: Origin | undefined;
 /** The origin of the simulated operation that is completing, which is no resource of Node's. */
 let completing: Origin | undefined;
 
-function originHere(): Origin {
+/** Returns the origin for a resource that the running code creates. */
+export function originHere(): Origin {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = framesMax;
   const error = new Error();
   Error.stackTraceLimit = stackTraceLimit;
-  const parent = completing ?? origins.get(executionAsyncResource());
+  // A program's own `Error.prepareStackTrace` may read source maps, which the run has not done.
+  overrideStackTrace.set(error, formatStack);
+  const parent = completing ?? reacting ?? tickOrigins.get(executionAsyncId());
   return parent === undefined || parent.depth >= depthMax
     ? { error, parent: undefined, depth: 0 }
     : { error, parent, depth: parent.depth + 1 };
 }
 
-const hook = createHook({
-  init(_id, type, _trigger, resource) {
-    // A longer-lived resource, such as a session, serves many callers, and its creator is only the first.
-    if (type === 'PROMISE' || type === 'TickObject' || type === 'Microtask')
-      origins.set(resource, originHere());
-  },
-});
+/** Makes the code that runs from now on belong to the caller of an operation, such as a file's write. */
+export function setCompleting(origin: Origin | undefined): void {
+  completing = origin;
+}
+
+/** Forgets the ticks of the last turn, whose ids another process uses too. */
+export function forgetTicks(): void {
+  if (users > 0) tickOrigins.clear();
+  reacting = completing = undefined;
+}
 
 /** Tracks the origins of asynchronous resources until the returned function is called. */
 export function trackCallSites(): () => void {
-  if (users++ === 0) hook.enable();
-  return () => void (--users === 0 && hook.disable());
+  if (users++ === 0)
+    removeHooks = promiseHooks.createHook({
+      init: (promise) => void origins.set(promise, originHere()),
+      before: (promise) => void (reacting = origins.get(promise)),
+      after: () => void (reacting = undefined),
+    }) as () => void;
+  return () => void (--users === 0 && (removeHooks(), tickOrigins.clear()));
+}
+
+/** Replaces `process.nextTick` and `queueMicrotask`. Call it before a process takes a copy of them. */
+export function installCallSites(): void {
+  const [realNextTick, realQueueMicrotask] = [thread.nextTick.bind(thread), queueMicrotask];
+  const nextTick = (callback: () => void, ...args: unknown[]): void => {
+    realNextTick(callback, ...args);
+    if (users > 0) tickOrigins.set(asyncIds[constants.kAsyncIdCounter] as number, originHere());
+  };
+  const { enqueueMicrotask } = internalBinding('task_queue') as {
+    enqueueMicrotask(this: void, work: () => void): void;
+  };
+  const queueTracked = (callback: () => void): void => {
+    const origin = users > 0 && typeof callback === 'function' ? originHere() : undefined;
+    if (origin !== undefined) enqueueMicrotask(() => void (reacting = origin));
+    realQueueMicrotask(callback);
+    if (origin !== undefined) enqueueMicrotask(() => void (reacting = undefined));
+  };
+  defineLike(thread, 'nextTick', nextTick, thread);
+  defineLike(globalThis, 'queueMicrotask', queueTracked, globalThis);
 }
 
 /** Returns an error with the stack that created a promise, if call sites were tracked then. */
 export function creationOf(promise: object): Error | undefined {
   return origins.get(promise)?.error;
-}
-
-/**
- * Wraps the completion of a simulated operation, such as a file's write, so that it belongs to its caller.
- */
-export function keepOrigin<Args extends unknown[]>(
-  work: (...args: Args) => unknown,
-): (...args: Args) => void {
-  const origin = originHere();
-  return (...args) => {
-    completing = origin;
-    try {
-      work(...args);
-    } finally {
-      completing = undefined;
-    }
-  };
 }
 
 /**

@@ -2,7 +2,6 @@
  * Adapts Node's HTTP and HTTP/2 modules, and with them gRPC, for simulated processes. Their code runs
  * unmodified, except for these changes:
  *
- * - HTTP/2 pings are timed with the virtual clock. net/bindings.ts has the other uses of time.
  * - Each process gets its own connection pools.
  * - Each outgoing call is recorded in the trace. The wire alone would not show a call that gets no
  *   connection, or the client's error. Decoding is left to the simulation's thread.
@@ -10,13 +9,13 @@
 import { subscribe } from 'node:diagnostics_channel';
 import http from 'node:http';
 import http2 from 'node:http2';
-import https from 'node:https';
 import type { Socket } from 'node:net';
 import { promisify } from 'node:util';
 import { isUint8Array } from 'node:util/types';
 import { grpcPathOf } from '../../protocols/grpc.ts';
 import type { HeaderList } from '../../protocols/hpack.ts';
-import { requireInternal } from './internals.ts';
+import { defineBuiltin } from './builtins.ts';
+import { instantiateBuiltin, requireInternal } from './internals.ts';
 import { type Callback, current, currentOrNone, replace } from './process.ts';
 import type { CallOutcome } from './system_calls.ts';
 
@@ -43,11 +42,22 @@ export function beginCall(description: string): EndCall {
   return end;
 }
 
-/** Tells the recorder which connection carries an HTTP/1 call. */
+/** Asks the handle, because `socket.localPort` would leave a cache on the socket. */
+function localPortOf(socket: Socket | null | undefined): number | '' {
+  const address: { port?: number } = {};
+  (socket as { _handle?: { getsockname?(into: object): number } } | null)?._handle?.getsockname?.(address);
+  return address.port ?? '';
+}
+
+/**
+ * Tells the recorder which connection carries an HTTP/1 call. A run without a recorder adds the listener
+ * too, because a program may print the socket.
+ */
 export function linkToSocket(key: number, socket: Socket | null): void {
   const { system, spec } = current();
-  if (spec.capture === undefined) return;
-  const link = (): void => system.send.linkCall(key, { port: socket?.localPort ?? '' });
+  const link = (): void => {
+    if (spec.capture !== undefined) system.send.linkCall(key, { port: localPortOf(socket) });
+  };
   if (socket?.connecting === true) socket.once('connect', link);
   else link();
 }
@@ -55,9 +65,10 @@ export function linkToSocket(key: number, socket: Socket | null): void {
 /** Tells the recorder which stream carries an HTTP/2 call. */
 function linkToStream(key: number, stream: http2.ClientHttp2Stream): void {
   const { system, spec } = current();
-  if (spec.capture === undefined) return;
-  const link = (): void =>
-    system.send.linkCall(key, { port: stream.session?.socket.localPort ?? '', stream: stream.id ?? 0 });
+  const link = (): void => {
+    if (spec.capture === undefined) return;
+    system.send.linkCall(key, { port: localPortOf(stream.session?.socket), stream: stream.id ?? 0 });
+  };
   if (stream.pending) stream.once('ready', link);
   else link();
 }
@@ -147,15 +158,21 @@ function installHttp(): void {
   });
   observe('undici:request:headers', ({ request, response }) => fetches.get(request)?.(response.statusCode));
   observe('undici:request:error', ({ request, error }) => fetches.get(request)?.(outcomeOfError(error)));
-  // `http.globalAgent` forwards to `_http_agent`.
-  installGlobalAgent(requireInternal('_http_agent') as object, http.Agent);
-  installGlobalAgent(https, https.Agent);
+  installGlobalAgent();
+  const { maxHeaderSize } = http;
+  Object.defineProperty(http, 'maxHeaderSize', {
+    get: () => currentOrNone()?.httpHeaderBytesMax ?? maxHeaderSize,
+  });
+  // `https` numbers the TLS options that it has seen, and the numbers show in the names of its pools.
+  defineBuiltin('https', ({ api }) => instantiateBuiltin('https', { process: api }) as object);
 }
 
 /** Gives each process a `globalAgent` of its own, which it may replace. */
-function installGlobalAgent(holder: object, Agent: typeof http.Agent): void {
+function installGlobalAgent(): void {
+  // `http.globalAgent` forwards to this module.
+  const holder = requireInternal('_http_agent') as object;
   const original: unknown = Reflect.get(holder, 'globalAgent');
-  const slotOf = () => ({ agent: new Agent({ keepAlive: true, scheduling: 'lifo', timeout: 5000 }) });
+  const slotOf = () => ({ agent: new http.Agent({ keepAlive: true, scheduling: 'lifo', timeout: 5000 }) });
   Object.defineProperty(holder, 'globalAgent', {
     get: () => currentOrNone()?.own(slotOf).agent ?? original,
     set(agent: http.Agent) {
@@ -172,11 +189,6 @@ function adopt(session: http2.Http2Session): http2.Http2Session {
   const leftover = (): void => session.destroy();
   process.cleanups.add(leftover);
   session.once('close', () => process.cleanups.delete(leftover));
-  replace(session, 'ping', (ping) => (...args: unknown[]) => {
-    const [then, sentMs] = [args.pop() as Callback, process.uptimeMs];
-    const onPingAck: Callback = (error, _, payload) => then(error, process.uptimeMs - sentMs, payload);
-    return ping.call(session, args[0] ?? Buffer.alloc(8), onPingAck);
-  });
   return session;
 }
 

@@ -41,8 +41,7 @@ const iterationNsMax = 75_000;
 /** The longest time from the end of the entry module to the first iteration. */
 const startupNsMax = 2 * nsPerMs;
 /**
- * A timer's async id is visible as its number. Node counts async ids per thread, which would leak between
- * runs, so timers count their own, in a range that Node's do not reach.
+ * A timer's async id is visible as its number. Timers count their own, in a range that Node's do not reach.
  */
 const firstTimerId = 1_000_000_000;
 

@@ -24,7 +24,7 @@ function localStorageClassOf(process: NodeProcess): object {
   };
 }
 
-/** Node's async ids count the resources of the whole thread. A process numbers those that it gets to see. */
+/** A process numbers the async resources that it gets to see, so that its hooks miss the runtime's own. */
 class AsyncIds {
   private readonly ids = new Map([[0, 0]]);
   private count = 0;
@@ -163,8 +163,7 @@ function createDomainModule(process: NodeProcess): object {
 /**
  * Keeps async hooks from swallowing errors. While any hook is enabled, Node routes the callbacks of native
  * code through a trampoline, which only makes the hooks faster. An error that passes
- * through it is lost if JavaScript has called that native code, as in every simulated read. A replay that
- * captures source lines has a hook, so it would also differ from its run.
+ * through it is lost if JavaScript has called that native code, as in every simulated read.
  */
 function removeCallbackTrampoline(): void {
   const { setCallbackTrampoline } = internalBinding('async_wrap') as Record<

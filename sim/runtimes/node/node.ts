@@ -49,7 +49,8 @@ export interface NodeOptions {
   readonly args?: readonly string[];
   /**
    * Node's own flags, such as `['--import', './tracing.js']` (default: none). A path is relative to the
-   * calling file. They apply to each command of a script.
+   * calling file. They apply to each command of a script. A flag that Node rejects is a usage error, and
+   * one that is not simulated, such as `--permission`, makes the run inconclusive.
    */
   readonly nodeArgs?: readonly string[];
   /**

@@ -34,7 +34,15 @@ import {
 } from './protocol.ts';
 import type { Escape, Located, SystemCalls } from './system_calls.ts';
 import { abortToEventLoop } from './abort.ts';
-import { creationOf, keepOrigin, trackCallSites, withCallSite } from './call_sites.ts';
+import {
+  creationOf,
+  forgetTicks,
+  installCallSites,
+  originHere,
+  setCompleting,
+  trackCallSites,
+  withCallSite,
+} from './call_sites.ts';
 import { internalBinding } from './internals.ts';
 import { PrintedErrors } from './printed_errors.ts';
 import { defineLike } from './shapes.ts';
@@ -101,6 +109,8 @@ export class Exit extends Error {
  * The minimum duration of a thread pool operation. An exponential delay with the same mean is added to it.
  */
 const operationNs = 100_000;
+/** The async id under which every turn begins. In Node, it is that of the entry module. */
+const roundAsyncId = 1;
 
 export class NodeProcess {
   readonly spec: ProcessSpec;
@@ -150,6 +160,10 @@ export class NodeProcess {
   readonly addedCaptures: Callback[] = [];
   /** The value of `--unhandled-rejections`. */
   rejectionMode = 'throw';
+  /** The value of `--max-http-header-size`. */
+  httpHeaderBytesMax = 16_384;
+  /** Whether it has `--zero-fill-buffers`. */
+  zeroesBuffers = false;
   /** Set by `markOver`. */
   isOver = false;
   /** Whether it is exiting because no handle keeps it alive. */
@@ -162,6 +176,8 @@ export class NodeProcess {
   onFatalError: ((error: unknown) => void) | null = null;
   /** Grows with each system call and each turn. While it stays the same, so does the simulated world. */
   worldVersion = 0;
+  /** The last async id that it has used. It is out of date while the process runs. */
+  lastAsyncId = roundAsyncId;
   private readonly delays: RandomStream;
   private readonly instances = new Map<unknown, unknown>();
   private readonly world: WorldCalls;
@@ -177,6 +193,13 @@ export class NodeProcess {
     this.delays = this.random.fork('delays');
     this.startedNs = this.nowNs = nowNs;
     if (spec.capture === 'sources') this.cleanups.add(trackCallSites());
+    // A program's sockets and files refer to this object. If it logs one, it must not reach the runtime's
+    // state, which differs between a run and its replay.
+    for (const key of Object.keys(this)) Reflect.defineProperty(this, key, { enumerable: false });
+  }
+
+  [inspect.custom](): string {
+    return '[process]';
   }
 
   get uptimeMs(): number {
@@ -270,10 +293,16 @@ export class NodeProcess {
   awaited<Args extends unknown[]>(work: (...args: Args) => unknown): (...args: Args) => void {
     const handle: ActiveHandle = { what: 'operation' };
     this.activeHandles.add(handle);
-    const located = this.spec.capture === 'sources' ? keepOrigin(work) : work;
+    // A wrapper for the origin would add a frame to the stacks that the program prints.
+    const origin = this.spec.capture === 'sources' ? originHere() : undefined;
     return this.bound((...args: Args) => {
       this.activeHandles.delete(handle);
-      located(...args);
+      setCompleting(origin);
+      try {
+        work(...args);
+      } finally {
+        setCompleting(undefined);
+      }
     });
   }
 
@@ -402,6 +431,33 @@ const { setImmediate: nextRound, clearImmediate: cancelRound } = timers;
  */
 const { immediateInfo } = internalBinding('timers') as { readonly immediateInfo: Uint32Array };
 
+const { async_id_fields: asyncIds, constants } = internalBinding('async_wrap') as {
+  readonly async_id_fields: Float64Array;
+  readonly constants: { readonly kAsyncIdCounter: number };
+};
+const { kAsyncIdCounter } = constants;
+/** Stands in for a process while none is running. */
+const runtime = { lastAsyncId: 0 };
+
+/**
+ * Changes the current process. Node counts async ids for the whole thread, and prints them with every socket
+ * and timer. So each process gets its own count.
+ */
+function setRunning(process: NodeProcess | null): void {
+  (running ?? runtime).lastAsyncId = asyncIds[kAsyncIdCounter] as number;
+  running = process;
+  asyncIds[kAsyncIdCounter] = (running ?? runtime).lastAsyncId;
+}
+
+/** Creates a resource of the loop that runs the turns. How many it needs depends on real time. */
+function withoutAsyncId<Result>(create: () => Result): Result {
+  const last = asyncIds[kAsyncIdCounter] as number;
+  asyncIds[kAsyncIdCounter] = roundAsyncId - 1;
+  const result = create();
+  asyncIds[kAsyncIdCounter] = last;
+  return result;
+}
+
 /** Restarts the turn's limit of CPU time. With `isSlow`, it has no limit until the next heartbeat. */
 export function sendHeartbeat(isSlow?: boolean): void {
   heartbeat(isSlow);
@@ -415,11 +471,11 @@ export function currentOrNone(): NodeProcess | null {
 /** Runs `work` while no process is the current one. */
 export function withoutProcess<Result>(work: () => Result): Result {
   const process = running;
-  running = null;
+  setRunning(null);
   try {
     return work();
   } finally {
-    running = process;
+    setRunning(process);
   }
 }
 
@@ -478,7 +534,7 @@ export function takeTurns<Result>(
     let idleCount = 0;
     let unwindsLeft = Infinity;
     let next: NodeJS.Immediate | undefined;
-    const scheduleRound = (): void => void (next = nextRound(round));
+    const scheduleRound = (): void => void (next = withoutAsyncId(() => nextRound(round)));
     onUnwind = () => {
       if (running?.isOver !== true || --unwindsLeft > 0) return;
       unwindsLeft = unwindsMax;
@@ -489,21 +545,23 @@ export function takeTurns<Result>(
     };
     const round = (): void => {
       // Unbound, all later turns would inherit the async context of the code that started the work.
-      resumeTurn = realWorkCount > 0 ? AsyncResource.bind(scheduleRound) : null;
+      resumeTurn = realWorkCount > 0 ? withoutAsyncId(() => AsyncResource.bind(scheduleRound)) : null;
       if (realWorkCount > 0) return;
       idleCount = hadActivity || immediateInfo[1] !== 0 ? 0 : idleCount + 1;
       hadActivity = false;
       if (running !== null && idleCount < running.idleIterations) return scheduleRound();
       try {
-        running = null;
+        setRunning(null);
         onTurn();
         const step = turns.next();
         if (step.done === true) return resolve(step.value);
         idleCount = 0;
-        running = step.value.process;
+        const { process, work } = step.value;
+        setRunning(process);
+        forgetTicks();
         // The cleanups of a process that has ended earlier must all run.
-        unwindsLeft = running.isOver ? Infinity : unwindsMax;
-        running.attempt(step.value.work);
+        unwindsLeft = process.isOver ? Infinity : unwindsMax;
+        process.attempt(work);
         scheduleRound();
       } catch (error) {
         reject(error as Error);
@@ -519,6 +577,7 @@ export function takeTurns<Result>(
  */
 export function installTurns(): void {
   Object.assign(timers, { setImmediate: soon });
+  installCallSites();
   thread.on('uncaughtException', (error) => running?.onUncaught(error));
   thread.on('unhandledRejection', (reason, promise) => running?.onUnhandled(reason, promise));
   thread.on('rejectionHandled', (promise) => running?.api.emit('rejectionHandled', promise));

@@ -7,12 +7,13 @@
 import threadConsole, { Console } from 'node:console';
 import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
-import thread, { nextTick } from 'node:process';
+import thread from 'node:process';
 import { Readable, Writable } from 'node:stream';
 import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
-import { hasFlag, valuesOf } from '../flags.ts';
+import { valuesOf } from '../flags.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
+import { NoFinalization, StrongRef } from './determinism/weak_references.ts';
 import type { TaskCalls } from './tasks.ts';
 import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
@@ -292,10 +293,10 @@ function addMethods(process: NodeProcess, variables: Record<string, string>): vo
   });
   defineLazily(api, 'finalization', () =>
     (
-      instantiateBuiltin('internal/process/finalization', { process: api }) as Record<
-        'createFinalization',
-        Callback
-      >
+      instantiateBuiltin('internal/process/finalization', {
+        process: api,
+        primordials: { SafeWeakRef: StrongRef, SafeFinalizationRegistry: NoFinalization },
+      }) as Record<'createFinalization', Callback>
     ).createFinalization(),
   );
 }
@@ -307,16 +308,6 @@ function addWarnings(process: NodeProcess): void {
     Callback
   >;
   Object.assign(api, { emitWarning });
-  const env = (api.env ?? {}) as Record<string, string>;
-  if (env['NODE_NO_WARNINGS'] === '1' || hasFlag(nodeFlagsOf(env, api.execArgv), '--no-warnings')) return;
-  api.on('warning', (warning: unknown) => {
-    if (!(warning instanceof Error)) return;
-    const { code } = warning as NodeJS.ErrnoException;
-    process.system.send.log(
-      'warning',
-      `(node:${process.spec.pid}) ${code === undefined ? '' : `[${code}] `}${Error.prototype.toString.call(warning)}`,
-    );
-  });
 }
 
 /** Copies an object without calling its getters. */
@@ -341,7 +332,7 @@ export function populateProcessApi(
   Object.setPrototypeOf(api, constructor.prototype);
   Object.assign(api, { version, versions, release, features, config, [Symbol.toStringTag]: 'process' });
   addMembers(api, {
-    nextTick,
+    nextTick: Reflect.get(thread, 'nextTick') as unknown,
     platform: 'linux',
     arch: 'x64',
     title: 'node',

@@ -9,6 +9,7 @@ import { type InputLog, inputsOf, recordIn } from '../../host/inputs.ts';
 import { packageOf } from '../../host/mounts.ts';
 import { placeOfPackage } from './launch/workspace.ts';
 import type { ProgramOptions } from './launch/executable.ts';
+import { findFlagProblem } from './launch/flag_check.ts';
 import { planScript, type ScriptOptions, type ScriptPlan, type ScriptProblem } from './launch/script.ts';
 import type { ChainStep } from './launch/chain.ts';
 import type { Variables } from './launch/shell.ts';
@@ -37,7 +38,8 @@ export class ProgramStart {
     [this.call, this.path, this.options, this.env] = [call, path, options, env];
     this.home = placeOfPackage(packageOf(isModule ? path : join(path, 'package.json'))).home;
     this.isPlain = isModule && envFile.length + nodeArgs.length === 0;
-    if (!this.isPlain) this.plan(null, env);
+    if (this.isPlain) this.checkNodeOptions(env);
+    else this.plan(null, env);
   }
 
   /** Returns the steps for a run, from the project's files as they are now. Throws like the constructor. */
@@ -45,6 +47,7 @@ export class ProgramStart {
     const { args = [], replace = {} } = this.options;
     const env = { ...this.options.env, ...world.env };
     if (this.isPlain) {
+      this.checkNodeOptions(env);
       warnIfStale(world, this.path);
       return [{ executable: { program: this.path, args, env, replace } }];
     }
@@ -63,6 +66,11 @@ export class ProgramStart {
       executable: { ...command, replace },
       onFailure,
     }));
+  }
+
+  private checkNodeOptions(env: Variables): void {
+    const problem = withoutGuard(() => findFlagProblem(env['NODE_OPTIONS'], []));
+    if (problem !== undefined) throw new UsageError(`${this.call}: ${problem}`);
   }
 
   private plan(log: InputLog | null, variables: Variables): ScriptPlan {

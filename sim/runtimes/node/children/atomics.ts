@@ -1,6 +1,7 @@
 /**
  * `Atomics.wait`, `waitAsync` and `notify` in virtual time. task_threads.ts describes how threads take turns.
  */
+import { isSharedArrayBuffer } from 'node:util/types';
 import { msg } from '../../../base/message.ts';
 import { type Callback, current, currentOrNone, locationOf, notSimulatedStub, replace } from '../process.ts';
 import type { TaskCalls } from '../tasks.ts';
@@ -68,7 +69,7 @@ export function installAtomics(suspend: () => WaitResult): void {
   replace(Atomics, 'notify', (real) => (words: Words, index: unknown, count: unknown) => {
     real(words, index, 0);
     const process = currentOrNone();
-    if (process === null || !(words.buffer instanceof SharedArrayBuffer)) return 0;
+    if (process === null || !isSharedArrayBuffer(words.buffer)) return 0;
     return process.remote<TaskCalls>().call.notify(futexOf(words, index), Math.trunc(limitOf(count)));
   });
 }

@@ -85,7 +85,10 @@ class ProcessHandle implements ActiveHandle {
     const env = Object.fromEntries(
       (envPairs ?? []).map((pair) => [pair.replace(/=.*/s, ''), pair.replace(/^.*?=/s, '')]),
     );
-    const entry = posix.resolve(folder, source === undefined ? (rest.shift() as string) : evalName(source));
+    const entry = posix.resolve(
+      folder,
+      source === undefined ? (rest.shift() as string) : evalName(source, flags),
+    );
     const onEvent = process.bound((...event: ChildEvent) => {
       if (event[0] !== 'exit') return;
       this.close();

@@ -4,10 +4,9 @@
  * - Random numbers come from the process's random stream.
  * - Thread pool work runs for real while virtual time is paused. The seed decides when the program gets the
  *   result.
- * - GC is unobservable: weak references never clear, and finalizers never run.
  * - `os` and `v8` report fixed values.
  *
- * Dates, `performance`, Buffers, `util` and OpenSSL's randomness each have a module in this folder.
+ * The other sources, such as dates, GC and OpenSSL's randomness, each have a module in this folder.
  */
 import buffers from 'node:buffer';
 import crypto from 'node:crypto';
@@ -30,7 +29,9 @@ import { installSeededCrypto, subtleMethods } from './crypto.ts';
 import { currentLocale, installDates, installLocale, installTemporal } from './dates.ts';
 import { setGzipSystem, type ZlibBinding } from './gzip.ts';
 import { installPerformance } from './performance.ts';
+import { installSerialization } from './serialization.ts';
 import { installUtil } from './util.ts';
+import { installWeakReferences, withoutGc } from './weak_references.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { fillRandom, randomFraction, randomInteger, randomUuid } from '../../standard_globals.ts';
 import { addressOf } from '../../../world/dns.ts';
@@ -88,7 +89,7 @@ function installRandom(): void {
   replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => () => uuid(4));
 }
 
-/** Gives a `vm` context the simulated clock and randomness before its first script runs. */
+/** Gives a `vm` context the simulated clock, randomness and waits before its first script runs. */
 function installContexts(): void {
   const [prepared, findGlobal] = [new WeakSet(), new vm.Script('this')];
   const run = Reflect.get(vm.Script.prototype, 'runInContext') as Callback;
@@ -100,10 +101,16 @@ function installContexts(): void {
     if (!isGiven('Math')) global.Math.random = fraction;
     if (!['Date', 'Intl', 'String', 'Number', 'BigInt'].some(isGiven)) installLocale(global);
     if (!isGiven('Temporal')) installTemporal(global);
-    if (isGiven('Date')) return;
-    installDates(global);
-    // Node copies an assignment to a global into the sandbox.
-    if (sandbox !== global) Reflect.deleteProperty(sandbox, 'Date');
+    if (!isGiven('WebAssembly')) installWebAssembly(global);
+    if (!isGiven('Atomics'))
+      for (const name of ['wait', 'waitAsync', 'notify'])
+        Reflect.set(global.Atomics, name, Reflect.get(Atomics, name));
+    for (const name of ['Date', ...Object.keys(withoutGc)].filter((each) => !isGiven(each))) {
+      if (name === 'Date') installDates(global);
+      else Reflect.set(global, name, Reflect.get(withoutGc, name));
+      // Node copies an assignment to a global into the sandbox.
+      if (sandbox !== global) Reflect.deleteProperty(sandbox, name);
+    }
   };
   replace(
     vm.Script.prototype,
@@ -162,7 +169,7 @@ function installThreadPool(): void {
     compressInTurns(Object.getPrototypeOf(sample._handle));
   }
   if (zlib.gzipSync('')[9] !== gzipUnix) setGzipSystem(internalBinding('zlib') as ZlibBinding, gzipUnix);
-  installWebAssembly();
+  installWebAssembly(globalThis);
 }
 
 /**
@@ -210,8 +217,8 @@ interface WebAssemblyApi {
  * Makes WebAssembly compile synchronously, and caches the compiled modules across runs. The cache matters
  * because every process that calls `fetch` compiles the same WebAssembly HTTP parser.
  */
-function installWebAssembly(): void {
-  const wasm = Reflect.get(globalThis, 'WebAssembly') as WebAssemblyApi;
+function installWebAssembly(global: object): void {
+  const wasm = Reflect.get(global, 'WebAssembly') as WebAssemblyApi;
   const compiled = new Map<string, object>();
   replaceMembers(wasm, {
     async compile(source) {
@@ -228,28 +235,6 @@ function installWebAssembly(): void {
     instantiateStreaming: async (response, imports) =>
       wasm.instantiate(await (await response).arrayBuffer(), imports),
   } satisfies Partial<WebAssemblyApi>);
-}
-
-class StrongRef {
-  readonly #target: object;
-
-  constructor(target: object) {
-    this.#target = target;
-  }
-
-  deref(): object {
-    return this.#target;
-  }
-}
-
-class NoFinalization {
-  register(): void {
-    // Finalizers never run.
-  }
-
-  unregister(): boolean {
-    return true;
-  }
 }
 
 /** Makes every machine report the same small Linux host. */
@@ -357,10 +342,8 @@ export function installDeterministicApis(): void {
   installPerformance();
   installUtil();
   installMachine();
-  const withoutGc = { WeakRef: StrongRef, FinalizationRegistry: NoFinalization };
-  for (const [name, { prototype }] of Object.entries(withoutGc))
-    Object.defineProperty(prototype, Symbol.toStringTag, { value: name, configurable: true });
-  replaceMembers(globalThis, withoutGc);
+  installWeakReferences();
+  installSerialization();
   replace(
     MessagePort.prototype,
     'postMessage',

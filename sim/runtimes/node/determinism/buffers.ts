@@ -22,7 +22,7 @@ class Memory {
   private offset = 0;
 
   constructor(process: NodeProcess) {
-    this.garbage = process.random.fork('memory').below(256);
+    this.garbage = process.zeroesBuffers ? 0 : process.random.fork('memory').below(256);
   }
 
   allocate(size: number): Buffer {

@@ -111,13 +111,27 @@ function shifted(date: unknown): Date {
   return new RealDate(atMs + currentZone().offsetMs(atMs));
 }
 
-const isoDate = /^[+-]?\d{4,6}(?:-\d\d(?:-\d\d)?)?$/;
+/** A date without a time that ECMA-262 defines, which is in UTC. V8 reads any other in local time. */
+const isoDate = /^(?:\d{4}|\+\d{6}|-(?!0{6})\d{6})(?:-(?:0[1-9]|1[0-2])(?:-(?:0[1-9]|[12]\d|3[01]))?)?$/;
 const isoDateTime = /^[+-]?\d{4,6}(?:-\d\d){0,2}T[\d:.]+$/i;
-const namesZone = /(?<![a-z])(?:Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d\d(?:\.\d+)?\s*(?:[AP]M\s*)?[+-]\d/i;
+const namesZone = /(?<![a-z])(?:Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d\d?(?:\.\d+)?\s*(?:[AP]M\s*)?[+-]\d/i;
+
+/** Returns a date's text without its comments. They are in parentheses, which may be nested or left open. */
+function withoutComments(text: string): string {
+  let depth = 0;
+  return text.replaceAll(/[()]|[^()]+/g, (part) => {
+    if (part === '(') depth++;
+    if (depth === 0) return part;
+    if (part === ')') depth--;
+    return ' ';
+  });
+}
 
 function parse(value: unknown): number {
-  const text = String(value);
-  if (isoDate.test(text) || namesZone.test(text.replace(/\(.*/, ''))) return parseInHostZone(text);
+  // V8 stops at a null character.
+  const text = withoutComments(String(value).split('\0', 1)[0] as string);
+  // It also ignores the name of a zone before the first number.
+  if (isoDate.test(text) || namesZone.test(text.replace(/^\D+/, ''))) return parseInHostZone(text);
   return currentZone().toUtcMs(parseInHostZone(isoDateTime.test(text) ? `${text}Z` : `${text} UTC`));
 }
 

@@ -7,6 +7,11 @@ export interface Launch {
   readonly source?: string;
   readonly cwd: string;
   readonly execArgv: readonly string[];
+  /**
+   * Whether the command is `node` itself, as opposed to a tool that compiles, such as `tsx`. If it is absent,
+   * a TypeScript entry module stands for such a tool. See `Resolver.isPlainNode`.
+   */
+  readonly isPlainNode?: boolean;
   readonly mounts: readonly (readonly [path: string, folder: string])[];
 }
 
@@ -23,7 +28,7 @@ export interface ProgramOptions {
   /** Absent if `program` runs in its own project, without flags. */
   readonly launch?: Launch;
   /** The code that a child process or thread runs instead of `program`. See `childProgram`. */
-  readonly child?: Pick<Launch, 'entry' | 'source' | 'mounts'>;
+  readonly child?: Pick<Launch, 'entry' | 'source' | 'mounts' | 'isPlainNode'>;
 }
 
 /** The options of `node` that affect which modules a program can import. */

@@ -1,35 +1,44 @@
 /** Reads the flags on a command line: Node's own, and those of the tools that start Node. */
-import { type Flag, splitFlags } from '../../flags.ts';
+import { type Flag, splitFlags, valuesOf } from '../../flags.ts';
+import { flagAliases, oppositeOf, valueFlags } from './flag_support.ts';
 
-/** Node's flags whose value may be the next word. */
-export const nodeValueFlags: readonly string[] =
-  `-e -p -pe -r -C --eval --print --require --import --conditions
-  --env-file --env-file-if-exists --loader --experimental-loader --run --title --input-type --watch-path
-  --watch-kill-signal --disable-warning --disable-proto --dns-result-order --unhandled-rejections --inspect-port
-  --max-http-header-size --icu-data-dir --openssl-config --tls-cipher-list --redirect-warnings --diagnostic-dir
-  --heapsnapshot-signal --report-dir --report-directory --report-signal --localstorage-file
-  --experimental-specifier-resolution --experimental-default-type --allow-fs-read --allow-fs-write`.split(
-    /\s+/,
-  );
+/** Node's flags whose value may be the next word, in every spelling. */
+export const nodeValueFlags: readonly string[] = [
+  ...valueFlags,
+  ...valueFlags.map((name) => `--${name.slice(2).replaceAll('-', '_')}`),
+  ...Object.keys(flagAliases).filter((alias) => valueFlags.includes(flagAliases[alias] as string)),
+];
 
 export const evalFlags = ['-e', '-p', '-pe', '--eval', '--print'];
-export const requireFlags = ['--require', '-r'];
-export const loaderFlags = ['--loader', '--experimental-loader'];
-export const moduleFlags = ['--import', ...requireFlags, ...loaderFlags];
+export const moduleFlags = ['--import', '--require', '-r', '--loader', '--experimental-loader'];
 export const envFileFlags = ['--env-file', '--env-file-if-exists'];
 
-/** Returns the flags of a Node process: those in NODE_OPTIONS, and then those on its command line. */
-export function nodeFlagsOf(env: Readonly<Record<string, string>>, execArgv: readonly string[] = []): Flag[] {
-  const words = (env['NODE_OPTIONS']?.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) =>
-    word.replaceAll('"', ''),
+/** Returns the main spelling of a flag: `--require` for `-r`, and `--expose-gc` for `--expose_gc`. */
+export function mainNameOf(given: string): string {
+  const name = given.replaceAll('_', '-');
+  const negated = name.startsWith('--no-') ? flagAliases[oppositeOf(name)] : undefined;
+  return negated === undefined ? (flagAliases[name] ?? name) : oppositeOf(negated);
+}
+
+/** Splits the value of NODE_OPTIONS as Node does. Within double quotes, a backslash escapes a character. */
+export function splitNodeOptions(text = ''): string[] {
+  return (text.match(/(?:[^ "]|"(?:[^"\\]|\\.)*")+/gs) ?? []).map((word) =>
+    word.replaceAll(/"((?:[^"\\]|\\.)*)"/gs, (_, quoted: string) => quoted.replaceAll(/\\(.)/gs, '$1')),
   );
-  const flags: Flag[] = [];
-  // The value of a flag that `nodeValueFlags` lacks must not hide the flags after it.
-  for (let left = [...words, ...execArgv]; left.length > 0;) {
-    const split = splitFlags(left, nodeValueFlags);
-    flags.push(...split.flags);
-    left = split.rest.slice(1);
-  }
+}
+
+/**
+ * Returns the flags of a Node process, by their main names: those in NODE_OPTIONS, and then those on its
+ * command line. A flag that a later one negates is left out.
+ */
+export function nodeFlagsOf(env: Readonly<Record<string, string>>, execArgv: readonly string[] = []): Flag[] {
+  let flags: Flag[] = [];
+  // As in Node, a word that is no flag ends its list.
+  for (const words of [splitNodeOptions(env['NODE_OPTIONS']), execArgv])
+    for (const flag of splitFlags(words, nodeValueFlags).flags) {
+      const name = mainNameOf(flag.name);
+      flags = [...flags.filter((each) => each.name !== oppositeOf(name)), { ...flag, name }];
+    }
   return flags;
 }
 
@@ -42,11 +51,14 @@ export function evalSourceOf(flags: readonly Flag[]): string | undefined {
 }
 
 /**
- * Returns a file name for code that was given as text. Its syntax decides its format, not the project's
- * `type`.
+ * Returns a file name for code that was given as text. `--input-type` or its syntax decides its format, not
+ * the project's `type`.
  */
-export const evalName = (source: string): string =>
-  `[eval].${/^\s*(?:import|export)\s/m.test(source) ? 'mjs' : 'cjs'}`;
+export function evalName(source: string, flags: readonly Flag[] = []): string {
+  const type = valuesOf(flags, '--input-type').at(-1);
+  const isModule = type?.startsWith('module') ?? /^\s*(?:import|export)\s/m.test(source);
+  return `[eval].${isModule ? 'm' : 'c'}${type?.endsWith('typescript') === true ? 'ts' : 'js'}`;
+}
 
 /** Whether a preloaded module only adds TypeScript to Node. The simulated loader has that built in. */
 export function isTypeScriptHook(specifier: string): boolean {

@@ -26,6 +26,8 @@ export interface Scope extends ScriptPart {
   readonly loaded: Variables;
   /** The flags of a `node` that runs a package's bin. */
   readonly flags: readonly Flag[];
+  /** See `Launch.isPlainNode`. */
+  readonly isPlainNode?: boolean | undefined;
   /** The scripts that are running, each as its directory and name. */
   readonly callers: readonly string[];
 }

@@ -29,8 +29,8 @@ import {
   moduleFlags,
   nodeFlagsOf,
   nodeValueFlags,
-  requireFlags,
 } from './flags.ts';
+import { findFlagProblem } from './flag_check.ts';
 import {
   binsOf,
   packageVariables,
@@ -456,7 +456,10 @@ class Planner implements Translator {
     const source = evalSourceOf(flags);
     if (source !== undefined) {
       const others = flags.filter((flag) => evalSourceOf([flag]) === undefined);
-      return this.addCommand(scope, join(scope.cwd, evalName(source)), others, rest, { source, isUsers });
+      return this.addCommand(scope, join(scope.cwd, evalName(source, flags)), others, rest, {
+        source,
+        isUsers,
+      });
     }
     const [entry, ...args] = rest;
     if (entry === undefined || hasFlag(flags, '--test', '--check', '-c'))
@@ -486,7 +489,9 @@ class Planner implements Translator {
       .map(({ name, value = '' }) => this.readEnvFile(scope, value, name === '--env-file', parseEnv));
     const env = isUsers ? (Object.assign({}, ...fromFlags, this.variablesOf(scope)) as Variables) : {};
     const execArgv = flags.flatMap(({ words }) => words);
-    for (const specifier of valuesOf(nodeFlagsOf(env, execArgv), '--import', ...requireFlags))
+    const problem = findFlagProblem(env['NODE_OPTIONS'], execArgv);
+    if (problem !== undefined) throw new Rejection(problem);
+    for (const specifier of valuesOf(nodeFlagsOf(env, execArgv), '--import', '--require'))
       this.checkPreload(scope, specifier, env);
     const [cwd, entry] = [this.simulatedFolder(scope.cwd), this.mounts.simulatedPathOf(program)];
     const launch = {
@@ -495,6 +500,7 @@ class Planner implements Translator {
       execArgv,
       mounts: this.mounts.entries(),
       ...(source !== undefined && { source }),
+      ...(scope.isPlainNode !== undefined && { isPlainNode: scope.isPlainNode }),
     };
     this.commands.push({ script: scope.script, part: scope.part, program, args, env, launch });
   }

@@ -6,7 +6,8 @@ import { join, posix, relative, resolve } from 'node:path';
 import { isDirectory } from '../../../host/inputs.ts';
 import { packageOf } from '../../../host/mounts.ts';
 import { type Flag, hasFlag, splitFlags, valuesOf } from '../../flags.ts';
-import { nodeValueFlags } from './flags.ts';
+import { supportOf } from './flag_support.ts';
+import { mainNameOf, nodeValueFlags } from './flags.ts';
 import { findInstalled, type Manifest, readJson, stringsOf } from './project.ts';
 import { assign, nameTheProgram, Rejection, type Scope, useProcesses } from './scope.ts';
 import { expandText, type Variables } from './shell.ts';
@@ -36,8 +37,13 @@ const watcherFlags =
   --no-colors --no-update-notifier --spawn`);
 const runnerValueFlags = list(`--tsconfig --ignore --include --exclude -P --project -O --compiler-options
   --compilerOptions --compiler -D --ignore-diagnostics --ignore-watch --watch --debounce --interval`);
-const inheritedFlag =
-  /^(?:-[rC]|--(?:require|import|conditions|env-file.*|(?:experimental-)?loader|no-warnings|expose.gc|unhandled-rejections))$/;
+
+/** Whether a TypeScript runner passes a flag on to Node. `tsx` does so with all but its own. */
+function isNodeFlag(runner: string, name: string): boolean {
+  if (!name.startsWith('--')) return ['-r', '-C', '-e'].includes(name);
+  if (runner === 'tsx' || runner === 'esno') return name !== '--no-cache' && name !== '--clear-screen';
+  return name !== '--debug' && supportOf(mainNameOf(name)) !== undefined;
+}
 
 /** Runs a command whose effect is known. Returns false for any other. */
 export function runWrapper(shell: Translator, scope: Scope, name: string, args: readonly string[]): boolean {
@@ -45,7 +51,7 @@ export function runWrapper(shell: Translator, scope: Scope, name: string, args: 
   switch (name) {
     case 'node': {
       const { flags, rest } = splitFlags(args, nodeValueFlags);
-      shell.runNode(scope, flags, rest);
+      shell.runNode({ ...scope, isPlainNode: scope.isPlainNode ?? true }, flags, rest);
       break;
     }
     case 'exec':
@@ -116,14 +122,14 @@ export function runWrapper(shell: Translator, scope: Scope, name: string, args: 
           ? splitFlags(before.rest.slice(1), [...nodeValueFlags, ...own])
           : undefined;
       const flags = [...before.flags, ...(after?.flags ?? [])].filter(
-        (flag) => inheritedFlag.test(flag.name) || flag.name === '-e',
+        (flag) => isNodeFlag(name, flag.name) && !own.includes(flag.name),
       );
-      shell.runNode(scope, flags, (after ?? before).rest);
+      shell.runNode({ ...scope, isPlainNode: false }, flags, (after ?? before).rest);
       break;
     }
     case 'typeorm-ts-node-commonjs':
     case 'typeorm-ts-node-esm':
-      shell.run(scope, ['typeorm', ...args]);
+      shell.run({ ...scope, isPlainNode: false }, ['typeorm', ...args]);
       break;
     case 'nodemon':
       runNodemon(shell, scope, args);
@@ -270,7 +276,8 @@ function runNodemon(shell: Translator, outer: Scope, args: readonly string[]): v
   const [module] = splitFlags(words, nodeValueFlags).rest;
   if (exec === undefined && module === undefined) words.push(script);
   const byExtension = stringsOf(config['execMap'])[posix.extname(module ?? script).slice(1)];
-  shell.runLine(scope, exec ?? byExtension ?? 'node', words);
+  const byDefault = /\.[cm]?ts$/.test(module ?? script) ? 'ts-node' : 'node';
+  shell.runLine(scope, exec ?? byExtension ?? byDefault, words);
 }
 
 /** `nest start` compiles the entry module and runs it, which the simulated loader does itself. */
@@ -288,5 +295,5 @@ function runNest(shell: Translator, scope: Scope, args: readonly string[]): void
   };
   const flags = valuesAfter('--env-file').map((file) => flagWith('--env-file', file));
   const entry = posix.join(sourceRoot, `${valuesAfter('--entryFile')[0] ?? entryFile}.ts`);
-  shell.runNode(scope, flags, [entry, ...args.slice(end + 1)]);
+  shell.runNode({ ...scope, isPlainNode: false }, flags, [entry, ...args.slice(end + 1)]);
 }

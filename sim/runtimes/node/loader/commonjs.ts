@@ -11,6 +11,7 @@ import RealModule from 'node:module';
 import { posix } from 'node:path';
 import { msg } from '../../../base/message.ts';
 import { isBuiltin } from '../builtins.ts';
+import { isTypeScriptHook } from '../launch/flags.ts';
 import { simulatedPathOfUrl } from '../linux.ts';
 import { type Callback, locationOf, type NodeProcess, unavailableError, replaceMembers } from '../process.ts';
 import { followLibrary } from '../served_requests.ts';
@@ -109,6 +110,8 @@ export function createModuleClass(loader: CommonJsHost): ModuleClass {
   const tolerate = (api: string) => () => {
     const message = msg('node/loader-hooks-ignored', '{api} has no effect: loader hooks do not run', { api });
     process.system.send.warn(message, locationOf());
+    // The hooks may be those of a compiler.
+    loader.resolver.isPlainNode = false;
     return api === 'module.register' ? undefined : { deregister: () => undefined };
   };
   const { builtinModules, SourceMap } = RealModule;
@@ -189,6 +192,9 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
         if (isBuiltin(request)) return loader.builtinFor(request, parent?.filename);
         throw codedError(Error, 'ERR_UNKNOWN_BUILTIN_MODULE', `No such built-in module: ${request}`);
       }
+      // A program that loads a compiler, or registers one, does not depend on Node's rules.
+      if (resolver.isPlainNode && (isTypeScriptHook(request) || '.ts' in Module._extensions))
+        resolver.isPlainNode = false;
       const provided = loader.stubOf?.(request);
       if (provided !== undefined) return provided;
       // The package `bindings` searches for a compiled add-on, which a simulated one need not have.

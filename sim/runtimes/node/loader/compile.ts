@@ -28,6 +28,8 @@ export interface Source {
   readonly text: string;
   /** The `type` of the nearest package.json. */
   readonly packageType: unknown;
+  /** Whether Node has replaced its types with spaces, so that it is JavaScript whatever its name. */
+  readonly isStripped?: boolean;
 }
 
 /** A module that is ready to run. */
@@ -93,7 +95,8 @@ export function scriptNameOf({ filename, realPath }: Pick<Source, 'filename' | '
 /** Compiles a module, or returns it from the cache. Throws a SyntaxError that names the file and the line. */
 export function compileModule(source: Source): CompiledModule {
   const { filename, realPath, text, packageType } = source;
-  const options = realPath !== null && needsSwc(filename) ? lookUpTsconfig(realPath).key : '';
+  const usesSwc = needsSwc(filename) && source.isStripped !== true;
+  const options = realPath !== null && usesSwc ? lookUpTsconfig(realPath).key : '';
   const versions = compiled.get(realPath ?? filename) ?? [];
   const known = versions.find(
     (each) =>
@@ -101,13 +104,14 @@ export function compileModule(source: Source): CompiledModule {
       each.source.filename === filename &&
       each.source.realPath === realPath &&
       each.source.packageType === packageType &&
+      each.source.isStripped === source.isStripped &&
       each.options === options,
   );
   if (known !== undefined) return known.module;
   // Compiling can be slow, and must not count as blocking the event loop.
   sendHeartbeat(true);
   try {
-    const module = needsSwc(filename) ? compileTypeScript(source) : compileJavaScript(source);
+    const module = usesSwc ? compileTypeScript(source) : compileJavaScript(source);
     compiled.set(realPath ?? filename, [{ source, options, module }, ...versions].slice(0, versionsMax));
     return module;
   } finally {
@@ -124,8 +128,8 @@ function compileJavaScript(source: Source): CompiledModule {
     );
     return { ...traits, record, run: toFunction(source, record.code, ['$detcd'], record.headerLength) };
   };
-  const isCjs = filename.endsWith('.cjs');
-  if (filename.endsWith('.mjs') || (packageType === 'module' && !isCjs)) return asModule();
+  const isCjs = /\.c[jt]s$/.test(filename);
+  if (/\.(?:m[jt]s|wasm)$/.test(filename) || (packageType === 'module' && !isCjs)) return asModule();
   try {
     return { ...traits, run: toFunction(source, text, commonJsParameters) };
   } catch (error) {
@@ -251,6 +255,7 @@ function transformEsm(filename: string, text: string): ModuleRecord {
       sourceType: 'module',
       attachComment: false,
       createParenthesizedExpressions: true,
+      plugins: ['sourcePhaseImports'],
     });
     return new EsmTransform(text).run(program);
   } catch (error) {

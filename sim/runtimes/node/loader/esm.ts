@@ -3,11 +3,12 @@
  * connect each import to the binding that it names, and evaluate depth first.
  *
  * An import is a copy that its `Binding` keeps current (see esm_transform.ts). So an import that is read
- * before its initialization is undefined, where Node throws a ReferenceError.
+ * before its initialization is undefined, where Node throws a ReferenceError. Only the reads that a module's
+ * top level is sure to make are checked for that.
  */
 import type { AddOnLoader } from './add_on_loader.ts';
 import { type CompiledModule, syntaxError } from './compile.ts';
-import type { ImportEntry, ModuleRecord } from './esm_transform.ts';
+import type { ImportEntry, ModuleRecord, ModuleRequest } from './esm_transform.ts';
 
 type Namespace = Record<string, unknown>;
 type Setter = (value: unknown) => void;
@@ -17,7 +18,7 @@ class Binding {
   get: () => unknown;
   private readonly setters: Setter[] = [];
   /** Reading a variable before its declaration has run would throw. */
-  private isReadable: boolean;
+  isReadable: boolean;
 
   constructor(get: () => unknown, isReadable = true) {
     this.get = get;
@@ -50,10 +51,16 @@ function defineExports(namespace: Namespace, names: Iterable<string>, get: (name
 
 const createNamespace = (): Namespace => Object.create(null, { [Symbol.toStringTag]: { value: 'Module' } });
 
-/** A CommonJS, JSON or built-in module, as an ES module sees it. Any of its properties can be imported. */
+/** The names that Node would export, besides `default`. */
+export interface ExportNames {
+  has(name: string): boolean;
+}
+
+/** A CommonJS, JSON or built-in module, as an ES module sees it. */
 export class ForeignModule {
   private readonly load: () => unknown;
   private readonly usesDefaultExport: boolean;
+  private readonly known: ExportNames | undefined;
   private readonly bindings = new Map<string, Binding>();
   readonly namespace = createNamespace();
   readonly ownNamespace = new Binding(() => this.namespace);
@@ -61,8 +68,12 @@ export class ForeignModule {
   /** As in Node, every later import gets the same error. Only `require` evaluates the module again. */
   private failure: { readonly error: unknown } | null = null;
 
-  /** With `usesDefaultExport`, the default export of compiled ESM is its `default`, as in a bundler. */
-  constructor(load: () => unknown, usesDefaultExport: boolean) {
+  /**
+   * With `usesDefaultExport`, the default export of compiled ESM is its `default`, as in a bundler. Without
+   * `known`, any property can be imported.
+   */
+  constructor(load: () => unknown, usesDefaultExport: boolean, known?: ExportNames) {
+    this.known = known;
     this.load = load;
     this.usesDefaultExport = usesDefaultExport;
   }
@@ -70,11 +81,17 @@ export class ForeignModule {
   /** The names of its exports. Empty until it has been evaluated. */
   get names(): string[] {
     const exports = this.loaded?.exports;
+    if (this.known instanceof Set) return [...(this.known as Set<string>)];
     return Object(exports) === exports && !Array.isArray(exports) ? Object.keys(exports as object) : [];
+  }
+
+  has(name: string): boolean {
+    return name === 'default' || (this.known?.has(name) ?? true);
   }
 
   read(name: string): unknown {
     const exports = this.loaded?.exports;
+    if (name === 'module.exports' && this.known !== undefined) return exports;
     const isWhole = name === 'default' && !(this.usesDefaultExport && exports?.['__esModule'] === true);
     return isWhole ? exports : exports?.[name];
   }
@@ -113,7 +130,9 @@ export interface EsModuleHost {
   readonly compiled: CompiledModule;
   readonly addOns: AddOnLoader;
   /** Returns the module for one of its requests, without linking or evaluating it. */
-  dependency(specifier: string): EsModule | ForeignModule;
+  dependency(request: ModuleRequest): EsModule | ForeignModule;
+  /** See `Resolver.isPlainNode`. */
+  readonly isPlainNode: boolean;
   createMeta(): object;
   /** The values of `exports`, `require` and so on, which TypeScript files may use. */
   readonly commonJsScope: readonly unknown[];
@@ -130,6 +149,8 @@ export class EsModule {
   private dependencies: readonly (EsModule | ForeignModule)[] = [];
   private variables: readonly Binding[] = [];
   private setters: readonly Setter[] = [];
+  /** The binding of each import. */
+  private links: readonly (Binding | null)[] = [];
   /** The bindings of names that only `export *` of a CommonJS module can supply. */
   private readonly lateBindings = new Map<string, Binding>();
   readonly ownNamespace = new Binding(() => this.namespace);
@@ -184,8 +205,8 @@ export class EsModule {
     const links = fresh.map((module) => module.resolveImports());
     for (const [index, module] of fresh.entries()) {
       module.state = 'linked';
-      for (const [at, binding] of (links[index] ?? []).entries())
-        binding?.subscribe(module.setters[at] as Setter);
+      module.links = links[index] ?? [];
+      for (const [at, binding] of module.links.entries()) binding?.subscribe(module.setters[at] as Setter);
     }
     return [...graph];
   }
@@ -193,7 +214,7 @@ export class EsModule {
   private instantiate(): void {
     if (this.body !== null) return;
     const { host } = this;
-    this.dependencies = this.record.requests.map(({ specifier }) => host.dependency(specifier));
+    this.dependencies = this.record.requests.map((request) => host.dependency(request));
     let meta: object | undefined;
     const runtime = {
       link: (getters: (() => unknown)[], setters: Setter[]): void => {
@@ -228,17 +249,20 @@ export class EsModule {
   private required(entry: ImportEntry): Binding {
     const binding = this.follow(entry, new Set());
     if (binding !== null) return binding;
-    const { specifier, line } = this.record.requests[entry.request] as ModuleRecord['requests'][number];
-    const problem = `The requested module '${specifier}' does not provide an export named '${entry.name}'`;
+    const { specifier, line } = this.record.requests[entry.request] as ModuleRequest;
+    const module = this.dependencies[entry.request];
+    const problem =
+      module instanceof ForeignModule && module.has('module.exports')
+        ? `Named export '${entry.name}' not found. The requested module '${specifier}' is a CommonJS module, which may not support all module.exports as named exports.`
+        : `The requested module '${specifier}' does not provide an export named '${entry.name}'`;
     throw syntaxError(this.host.filename, line, problem);
   }
 
   private follow({ request, name }: ImportEntry, seen: Set<string>): Binding | null {
     const module = this.dependencies[request] as EsModule | ForeignModule;
     if (name === null) return module.ownNamespace;
-    return module instanceof EsModule
-      ? (module.bindingOf(name, seen) ?? module.lateBindingOf(name))
-      : module.bindingOf(name);
+    if (module instanceof EsModule) return module.bindingOf(name, seen) ?? module.lateBindingOf(name);
+    return module.has(name) ? module.bindingOf(name) : null;
   }
 
   /** ResolveExport of ECMA-262. Of two `export *` with the same name, the first wins. */
@@ -256,7 +280,9 @@ export class EsModule {
   }
 
   private lateBindingOf(name: string): Binding | null {
-    const foreign = this.starSources().filter((module) => module instanceof ForeignModule);
+    const foreign = this.starSources()
+      .filter((module) => module instanceof ForeignModule)
+      .filter((module) => module.has(name));
     if (foreign.length === 0 || name === 'default') return null;
     const get = (): unknown =>
       foreign.map((module) => module.read(name)).find((value) => value !== undefined);
@@ -319,6 +345,7 @@ export class EsModule {
 
   private run(): Promise<void> | undefined {
     const { addOns, filename } = this.host;
+    if (this.host.isPlainNode) this.checkEagerReads();
     let step;
     addOns.evaluating.push(filename);
     try {
@@ -331,6 +358,19 @@ export class EsModule {
     if (step instanceof Promise) return step.then(() => this.finish());
     this.finish();
     return undefined;
+  }
+
+  /** Throws if the top level would read a variable of a module that an import cycle has kept from running. */
+  private checkEagerReads(): void {
+    const { filename } = this.host;
+    const read = this.record.eagerReads.find(({ index }) => {
+      const binding = this.links[index];
+      // A module that imports itself initializes the variable as it runs.
+      return binding?.isReadable === false && !this.variables.includes(binding);
+    });
+    if (read === undefined) return;
+    const error = new ReferenceError(`Cannot access '${read.name}' before initialization`);
+    throw Object.assign(error, { stack: `${String(error)}\n    at ${filename}:${read.line}:1` });
   }
 
   /** Evaluates a new body, behind the bindings that the importers already hold. */

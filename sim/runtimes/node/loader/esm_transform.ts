@@ -14,12 +14,31 @@
  * The result is a generator. Its first step hands over the accessors of the module's variables. Its function
  * declarations then already exist, as import cycles require. Its second step evaluates the module.
  */
-import type { ExportDefaultDeclaration, Identifier, Node, Program, StringLiteral } from '@babel/types';
+import type {
+  ExportDefaultDeclaration,
+  Identifier,
+  ImportDeclaration,
+  Node,
+  Program,
+  StringLiteral,
+} from '@babel/types';
 
 /** A name that a module takes from one of its `requests`. A null `name` stands for the namespace object. */
 export interface ImportEntry {
   readonly request: number;
   readonly name: string | null;
+}
+
+/** The `with` clause of an import. */
+export type ImportAttributes = Readonly<Record<string, string>>;
+
+/** A module that another one imports. */
+export interface ModuleRequest {
+  readonly specifier: string;
+  readonly line: number;
+  readonly attributes: ImportAttributes;
+  /** Whether it is an `import source`. */
+  readonly isSource: boolean;
 }
 
 /** An ES module's interface and rewritten code. It is plain JSON. */
@@ -31,9 +50,11 @@ export interface ModuleRecord {
   /** The places from which `code` continues like the source, after an edit that changed the length. */
   readonly shifts: readonly (readonly [inCode: number, inSource: number])[];
   /** The imported specifiers, in evaluation order. */
-  readonly requests: readonly { readonly specifier: string; readonly line: number }[];
+  readonly requests: readonly ModuleRequest[];
   /** The imported variables, in the order of their setters. */
   readonly imports: readonly ImportEntry[];
+  /** The imports that the top level is sure to read, each with its index in `imports`. */
+  readonly eagerReads: readonly { readonly index: number; readonly name: string; readonly line: number }[];
   /** The explicit exports. A number is the index of a variable's getter. */
   readonly exports: readonly (readonly [name: string, source: number | ImportEntry])[];
   /** The getters that throw until the variable's declaration has run. */
@@ -50,7 +71,7 @@ export interface ModuleRecord {
 export class EsmTransform {
   private readonly text: string;
   private readonly edits: [start: number, end: number, replacement: string][] = [];
-  private readonly requests: { specifier: string; line: number }[] = [];
+  private readonly requests: ModuleRequest[] = [];
   private readonly imports = new Map<string, ImportEntry>();
   private readonly exports: [string, string | ImportEntry][] = [];
   private readonly stars: number[] = [];
@@ -92,6 +113,7 @@ export class EsmTransform {
       shifts,
       requests: this.requests,
       imports: [...this.imports.values()],
+      eagerReads: this.findEagerReads(program),
       exports,
       lexical,
       stars: this.stars,
@@ -109,7 +131,7 @@ export class EsmTransform {
   private readInterface(node: Node): void {
     const nameOf = (name: Identifier | StringLiteral): string => ('name' in name ? name.name : name.value);
     if (node.type === 'ImportDeclaration') {
-      const request = this.request(node.source);
+      const request = this.request(node.source, node);
       for (const each of node.specifiers) {
         const whole = each.type === 'ImportDefaultSpecifier' ? 'default' : null;
         const name = each.type === 'ImportSpecifier' ? nameOf(each.imported) : whole;
@@ -117,10 +139,10 @@ export class EsmTransform {
       }
       this.blank(node.start, node.end);
     } else if (node.type === 'ExportAllDeclaration') {
-      this.stars.push(this.request(node.source));
+      this.stars.push(this.request(node.source, node));
       this.blank(node.start, node.end);
     } else if (node.type === 'ExportNamedDeclaration') {
-      const request = node.source ? this.request(node.source) : null;
+      const request = node.source ? this.request(node.source, node) : null;
       for (const each of node.specifiers) {
         const name = each.type === 'ExportSpecifier' ? nameOf(each.local) : null;
         this.exports.push([nameOf(each.exported), request === null ? (name as string) : { request, name }]);
@@ -153,9 +175,55 @@ export class EsmTransform {
     }
   }
 
-  private request({ value: specifier, loc }: StringLiteral): number {
-    const known = this.requests.findIndex((each) => each.specifier === specifier);
-    return known >= 0 ? known : this.requests.push({ specifier, line: loc?.start.line ?? 1 }) - 1;
+  private request(
+    { value: specifier, loc }: StringLiteral,
+    node: Pick<ImportDeclaration, 'attributes' | 'phase'>,
+  ): number {
+    const attributes = Object.fromEntries(
+      (node.attributes ?? []).map(({ key, value }) => ['name' in key ? key.name : key.value, value.value]),
+    );
+    const isSource = node.phase === 'source';
+    const known = this.requests.findIndex(
+      (each) =>
+        each.specifier === specifier &&
+        each.isSource === isSource &&
+        each.attributes['type'] === attributes['type'],
+    );
+    return known >= 0
+      ? known
+      : this.requests.push({ specifier, line: loc?.start.line ?? 1, attributes, isSource }) - 1;
+  }
+
+  private findEagerReads(program: Program): ModuleRecord['eagerReads'] {
+    const indexes = new Map([...this.imports.keys()].map((name, index) => [name, index]));
+    const reads = [];
+    // After an `await`, the rest of a cycle may have run.
+    const nodes: Node[] = this.flags.hasTopLevelAwait ? [] : program.body.toReversed();
+    for (let node; (node = nodes.pop()) !== undefined;) {
+      const index = node.type === 'Identifier' ? indexes.get(node.name) : undefined;
+      if (node.type === 'Identifier' && index !== undefined) {
+        reads.push({ index, name: node.name, line: node.loc?.start.line ?? 1 });
+        indexes.delete(node.name);
+      }
+      for (const part of this.evaluatedPartsOf(node).toReversed()) if (part) nodes.push(part);
+    }
+    return reads;
+  }
+
+  /** Returns the parts of a node that are always evaluated with it, in the module's own scope. */
+  private evaluatedPartsOf(node: Node): (Node | null | undefined)[] {
+    const { type } = node;
+    if (type === 'ClassDeclaration' || type === 'ClassExpression') return [node.superClass];
+    if (type === 'ExportNamedDeclaration' || type === 'ExportDefaultDeclaration') return [node.declaration];
+    if (type === 'VariableDeclarator') return [node.init];
+    if (type === 'IfStatement' || type === 'ConditionalExpression') return [node.test];
+    if (type === 'LogicalExpression') return [node.left];
+    if (type === 'MemberExpression') return [node.object, node.computed ? node.property : null];
+    if (type === 'ObjectProperty') return [node.computed ? node.key : null, node.value];
+    if (type === 'AssignmentExpression') return node.operator === '=' ? [node.right] : [];
+    const isWhole =
+      /^(?:(?:Array|Binary|Call|New|Object|Parenthesized|Sequence|TaggedTemplate|Unary)Expression|ExpressionStatement|SpreadElement|TemplateLiteral|VariableDeclaration)$/;
+    return isWhole.test(type) ? this.childrenOf(node) : [];
   }
 
   /** `visible` has the exported variables that no enclosing scope shadows. */

@@ -3,11 +3,13 @@
  * one instance however it is loaded.
  */
 import { posix } from 'node:path';
+import { type Flag, hasFlag } from '../../flags.ts';
 import { builtinOf, isBuiltin, readOnlyBuiltinOf } from '../builtins.ts';
 import { AddOnLoader } from './add_on_loader.ts';
 import { coverageCollector } from './coverage_collector.ts';
 import { isWithin, type Mounts } from '../../../host/mounts.ts';
 import { reachGlobals, watchGlobals } from '../isolation.ts';
+import { isTypeScriptHook } from '../launch/flags.ts';
 import { simulatedPathOfUrl, urlOfSimulatedPath } from '../linux.ts';
 import type { NodeProcess } from '../process.ts';
 import {
@@ -17,10 +19,20 @@ import {
   makeRequire,
   type ModuleClass,
 } from './commonjs.ts';
-import { type CompiledModule, compileModule, scriptNameOf, type Source } from './compile.ts';
-import { EsModule, ForeignModule } from './esm.ts';
+import { type CompiledModule, compileModule, needsSwc, scriptNameOf, type Source } from './compile.ts';
+import { EsModule, type ExportNames, ForeignModule } from './esm.ts';
+import type { ImportAttributes } from './esm_transform.ts';
+import {
+  builtinExportsOf,
+  checkImport,
+  commonJsExportsOf,
+  directoryImportError,
+  stripTypes,
+  warnIfCompilerNeeded,
+} from './plain_node.ts';
 import { trackForBreakpoint } from './program_breakpoint.ts';
 import type { Resolver } from './resolve.ts';
+import { compileWasm, wrapperOf } from './wasm.ts';
 
 /** The extensions that an import may omit, as in a bundler. */
 export const importExtensions = ['.js', '.json'];
@@ -51,10 +63,16 @@ export class Loader implements CommonJsHost {
   stubOf: ((request: string) => object | undefined) | undefined;
   /** Whether TypeScript's CommonJS exports behave as with `tsc`. See `looseExports`. */
   hasLooseExports = false;
+  /** Whether only the entry module's extension suggests that a compiler starts the program. */
+  mayNeedCompiler = false;
+  private readonly flags: readonly Flag[];
+  /** The compiled WebAssembly files. */
+  private readonly wasmModules = new Map<string, object>();
   private readonly esModules = new Map<string, EsModule>();
   private readonly foreignModules = new Map<string, ForeignModule>();
 
-  constructor(process: NodeProcess, mounts: Mounts, resolver: Resolver) {
+  constructor(process: NodeProcess, mounts: Mounts, resolver: Resolver, flags: readonly Flag[]) {
+    this.flags = flags;
     this.process = process;
     this.mounts = mounts;
     this.resolver = resolver;
@@ -75,7 +93,8 @@ export class Loader implements CommonJsHost {
   }
 
   /** Compiles a module that is about to run. */
-  compile(source: Source): CompiledModule {
+  compile(given: Source): CompiledModule {
+    const source = needsSwc(given.filename) ? this.prepareTypeScript(given) : given;
     const compiled = compileModule(source);
     const { filename, realPath } = source;
     for (const name of [filename, scriptNameOf(source)])
@@ -85,6 +104,21 @@ export class Loader implements CommonJsHost {
     if (this.implementsFetch(filename)) watchGlobals(compiled.globals);
     else reachGlobals(this.process, compiled.globals);
     return compiled;
+  }
+
+  /** Returns TypeScript or JSX as it is for SWC, or as plain `node` would run it. */
+  private prepareTypeScript(source: Source): Source {
+    const { filename } = source;
+    // A mock of the `replace` option is for detcd alone.
+    if (!this.resolver.isPlainNode || this.resolver.isReplacement(filename)) {
+      if (this.mayNeedCompiler) warnIfCompilerNeeded(this.process, source);
+      return source;
+    }
+    return this.stripsTypes && !filename.endsWith('x') ? stripTypes(source) : { ...source, isStripped: true };
+  }
+
+  private get stripsTypes(): boolean {
+    return !hasFlag(this.flags, '--no-strip-types');
   }
 
   /** Returns a built-in module that the file `from` requires. */
@@ -117,10 +151,10 @@ export class Loader implements CommonJsHost {
   }
 
   /** `import(specifier)` in the file `from`. */
-  async import(specifier: string, from: string): Promise<object> {
+  async import(specifier: string, from: string, attributes: ImportAttributes = {}): Promise<object> {
     // Let the importer's own code finish first.
     await Promise.resolve();
-    const module = this.moduleOf(specifier, from);
+    const module = this.moduleOf(specifier, from, attributes);
     const pending = { specifier, from };
     // The importer of a path is more likely to start the whole program than to probe for a package.
     if (!specifier.startsWith('.')) this.addOns.imports.add(pending);
@@ -130,6 +164,19 @@ export class Loader implements CommonJsHost {
       this.addOns.imports.delete(pending);
     }
     return module.namespace;
+  }
+
+  /** `import.source(specifier)` in the file `from`. */
+  importSource(specifier: string, from: string): object {
+    const filename = this.resolveImport(parseSpecifier(specifier)[0], from);
+    if (!filename.endsWith('.wasm'))
+      throw Object.assign(
+        new SyntaxError(`Source phase import object is not defined for module ${filename}`),
+        { code: 'ERR_SOURCE_PHASE_NOT_DEFINED' },
+      );
+    return this.wasmModules.getOrInsertComputed(filename, () =>
+      compileWasm(this.resolver.readBytes(filename)),
+    );
   }
 
   /** Like `import`, for the simulated path of an ES module. */
@@ -160,7 +207,12 @@ export class Loader implements CommonJsHost {
       filename,
       compiled,
       addOns: this.addOns,
-      dependency: (specifier) => this.moduleOf(specifier, filename),
+      isPlainNode: this.resolver.isPlainNode,
+      dependency: ({ specifier, attributes, isSource }) => {
+        if (!isSource) return this.moduleOf(specifier, filename, attributes);
+        const compiledWasm = this.importSource(specifier, filename);
+        return new ForeignModule(() => compiledWasm, false);
+      },
       createMeta: () => this.metaOf(filename, suffix),
       commonJsScope: compiled.isTypeScript ? this.typeScriptScopeOf(filename) : [],
     });
@@ -178,9 +230,13 @@ export class Loader implements CommonJsHost {
 
   private metaOf(filename: string, suffix: string): object {
     const url = filename.startsWith('data:') ? filename : urlOfSimulatedPath(filename).href + suffix;
-    const resolve = (specifier: string): string => {
-      if (/^(?:\.{0,2}\/|[a-z]+:)/.test(specifier)) return new URL(specifier, url).href;
-      const found = this.resolveImport(specifier, filename);
+    const resolve = (specifier: string, given?: string | URL): string => {
+      const parent = hasFlag(this.flags, '--experimental-import-meta-resolve') ? given : undefined;
+      if (/^(?:\.{0,2}\/|[a-z]+:)/.test(specifier)) return new URL(specifier, parent ?? url).href;
+      const found = this.resolveImport(
+        specifier,
+        parent === undefined ? filename : simulatedPathOfUrl(parent),
+      );
       return isBuiltin(found) ? `node:${found.replace(/^node:/, '')}` : urlOfSimulatedPath(found).href;
     };
     const dirname = posix.dirname(filename);
@@ -200,32 +256,62 @@ export class Loader implements CommonJsHost {
       throw Object.assign(new Error(`No such built-in module: ${request}`), {
         code: 'ERR_UNKNOWN_BUILTIN_MODULE',
       });
-    const what = /^[./]/.test(request)
-      ? `module '${posix.resolve(posix.dirname(from), request)}'`
-      : `package '${request}'`;
+    const path = /^[./]/.test(request) ? posix.resolve(posix.dirname(from), request) : undefined;
+    if (path !== undefined && this.resolver.isPlainNode && this.resolver.kindOf(path) === 'directory')
+      throw directoryImportError(path, from);
+    const what = path === undefined ? `package '${request}'` : `module '${path}'`;
     throw Object.assign(new Error(`Cannot find ${what} imported from ${from}`), {
       code: 'ERR_MODULE_NOT_FOUND',
     });
   }
 
-  private moduleOf(specifier: string, from: string): EsModule | ForeignModule {
+  private moduleOf(specifier: string, from: string, attributes: ImportAttributes): EsModule | ForeignModule {
     if (specifier.startsWith('data:')) return this.esModules.get(specifier) ?? this.dataModule(specifier);
     const stub = this.stubOf?.(specifier);
     if (stub !== undefined) return this.foreignModule(specifier, false, () => stub);
     const [request, suffix] = parseSpecifier(specifier);
     const filename = this.esModules.has(request) ? request : this.resolveImport(request, from);
+    if (isTypeScriptHook(request)) this.resolver.isPlainNode = false;
+    // A replacement need not have the form of the package that the program was written for.
+    const isChecked =
+      this.resolver.isPlainNode && ![filename, from].some((each) => this.resolver.isReplacement(each));
+    // The entry module may have any name, and imports itself here.
+    if (isChecked && filename !== from) checkImport(filename, attributes, this.stripsTypes);
     if (isBuiltin(filename)) {
       const name = `node:${filename.replace(/^node:/, '')}`;
-      return this.foreignModule(name, false, () => builtinOf(this.process, name));
+      const findNames = () => builtinExportsOf(this.process, name);
+      return this.foreignModule(
+        name,
+        false,
+        () => builtinOf(this.process, name),
+        isChecked ? findNames : undefined,
+      );
     }
     const known = this.esModules.get(filename + suffix);
     if (known !== undefined) return known;
+    if (filename.endsWith('.wasm')) {
+      const url = urlOfSimulatedPath(filename).href;
+      const source = {
+        filename,
+        realPath: null,
+        text: wrapperOf(this.importSource(url, from), url),
+        packageType: 'module',
+      };
+      return this.createEsModule(source, this.compile(source), suffix);
+    }
     if (!/\.(?:json|node|cjs)$/.test(filename)) {
       const source = this.resolver.sourceOf(filename);
       const compiled = this.compile(source);
       if (compiled.record !== undefined) return this.createEsModule(source, compiled, suffix);
     }
-    return this.foreignModule(filename + suffix, this.isForBundler(from), () => this.Module._load(filename));
+    const findNames = () =>
+      filename.endsWith('.json') ? new Set<string>() : commonJsExportsOf(this.resolver, filename);
+    return this.foreignModule(
+      filename + suffix,
+      !this.resolver.isPlainNode && this.isForBundler(from),
+      () => this.Module._load(filename),
+      isChecked && !filename.endsWith('.node') ? findNames : undefined,
+    );
   }
 
   /** Whether a file is TypeScript that Node would not take for an ES module by its name or its package. */
@@ -233,9 +319,17 @@ export class Loader implements CommonJsHost {
     return /\.(?:tsx?|jsx)$/.test(filename) && this.resolver.sourceOf(filename, '').packageType !== 'module';
   }
 
-  private foreignModule(name: string, usesDefaultExport: boolean, load: () => unknown): ForeignModule {
+  private foreignModule(
+    name: string,
+    usesDefaultExport: boolean,
+    load: () => unknown,
+    findNames?: () => ExportNames | undefined,
+  ): ForeignModule {
     const key = usesDefaultExport ? `${name}\ndefault` : name;
-    return this.foreignModules.getOrInsertComputed(key, () => new ForeignModule(load, usesDefaultExport));
+    return this.foreignModules.getOrInsertComputed(
+      key,
+      () => new ForeignModule(load, usesDefaultExport, findNames?.()),
+    );
   }
 
   private dataModule(url: string): EsModule | ForeignModule {

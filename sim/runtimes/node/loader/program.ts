@@ -6,9 +6,8 @@ import { createRequire } from 'node:module';
 import { posix } from 'node:path';
 import thread from 'node:process';
 import type { Dispatcher } from 'undici';
-import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
-import { type Flag, hasFlag, valuesOf } from '../../flags.ts';
+import { type Flag, valuesOf } from '../../flags.ts';
 import { withAbortTracing } from '../calls.ts';
 import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.ts';
 import { Mounts, packageOf } from '../../../host/mounts.ts';
@@ -18,8 +17,9 @@ import { closeProcessRoutes } from '../host_access.ts';
 import { HostCache } from '../../../host/inputs.ts';
 import { internalBinding } from '../internals.ts';
 import { installIsolation, outsideProcesses, reachLanguageCore } from '../isolation.ts';
-import { envFileFlags, isTypeScriptHook, loaderFlags, nodeFlagsOf, requireFlags } from '../launch/flags.ts';
-import { compileModule } from './compile.ts';
+import { envFileFlags, isTypeScriptHook, moduleFlags, nodeFlagsOf } from '../launch/flags.ts';
+import { compileModule, needsSwc } from './compile.ts';
+import type { ImportAttributes } from './esm_transform.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader.ts';
 import { type PeekResult, Resolver } from './resolve.ts';
 import { installStackTraces } from './stacks.ts';
@@ -31,6 +31,7 @@ import {
   notSimulatedStub,
   replaceMembers,
 } from '../process.ts';
+import { applyFlags, namesProxy } from '../process_flags.ts';
 import { populateProcessApi } from '../process_object.ts';
 import { hostNameMark, type ProgramFiles, type ProgramOptions } from '../launch/executable.ts';
 
@@ -72,6 +73,7 @@ export function childProgram(
   const child = {
     entry: loader.absolute(entry),
     mounts: loader.mounts.entries(),
+    isPlainNode: loader.resolver.isPlainNode,
     ...(source !== undefined && { source }),
   };
   return { program, replace, args, env, child };
@@ -91,8 +93,14 @@ export function startProgram(
     process,
     mounts,
     new Resolver(mounts, createPeek(process), program, replace, conditionsOf(flags)),
+    flags,
   );
   const entry = place?.entry ?? mounts.simulatedPathOf(program);
+  // detcd itself loads a workload or a test, as a test runner does.
+  const hasCompiler =
+    'isWorkload' in start || 'test' in start || valuesOf(flags, ...moduleFlags).some(isTypeScriptHook);
+  loader.resolver.isPlainNode = !hasCompiler && (place?.isPlainNode ?? !needsSwc(entry));
+  loader.mayNeedCompiler = !hasCompiler && place?.isPlainNode === undefined;
   programs.set(process, { loader, start });
   reachLanguageCore(process);
   // `process` and its standard streams lead to these.
@@ -103,7 +111,8 @@ export function startProgram(
     launch?.cwd ?? outsideProcesses(() => placeOfPackage(packageOf(program))).home,
   );
   closeProcessRoutes(process, (filename) => loader.addOns.load(filename));
-  applyFlags(loader, flags);
+  loadEnvFiles(loader, flags);
+  applyFlags(process, flags);
   const started = runEntry(loader, entry, place?.source, flags, main);
   if (started.done === undefined) return started;
   process.isLoading = true;
@@ -146,19 +155,10 @@ function mountsOf(
   return mounts;
 }
 
-const conditionsOf = (flags: readonly Flag[]): string[] => valuesOf(flags, '--conditions', '-C');
+const conditionsOf = (flags: readonly Flag[]): string[] => valuesOf(flags, '--conditions');
 
-/** Applies those of Node's flags that change a program's behaviour, except for the preloads. */
-function applyFlags(loader: Loader, flags: readonly Flag[]): void {
+function loadEnvFiles(loader: Loader, flags: readonly Flag[]): void {
   const { process, resolver } = loader;
-  process.rejectionMode = valuesOf(flags, '--unhandled-rejections').at(-1) ?? 'throw';
-  if (hasFlag(flags, '--expose-gc', '--expose_gc')) Reflect.set(globalThis, 'gc', () => undefined);
-  for (const hook of valuesOf(flags, ...loaderFlags).filter((each) => !isTypeScriptHook(each)))
-    process.system.send.warn(
-      msg('node/loader-hooks-ignored', '{api} has no effect: loader hooks do not run', {
-        api: `--loader ${hook}`,
-      }),
-    );
   // A supervised process has the variables of its env files already, and a thread has its parent's.
   const { child } = process.spec;
   if (child === undefined || child.thread !== undefined) return;
@@ -176,11 +176,12 @@ function runEntry(
   const { Module, resolver } = loader;
   const preloads = (...names: string[]): string[] =>
     valuesOf(flags, ...names).filter((specifier) => !isTypeScriptHook(specifier));
-  for (const request of preloads(...requireFlags)) new Module('internal/preload').require(request);
+  for (const request of preloads('--require')) new Module('internal/preload').require(request);
   const filename = (loader.main = text === undefined ? Module._resolveFilename(entry, null, true) : entry);
   const started: StartedProgram = { exports: undefined };
   const run = (): Promise<unknown> | undefined => {
     if (main !== undefined) return main();
+    if (filename.endsWith('.wasm')) return loader.importFile(filename);
     const source = resolver.sourceOf(filename, text);
     const compiled = /\.(?:json|node)$/.test(filename) ? null : loader.compile(source);
     if (compiled?.record !== undefined) {
@@ -242,7 +243,7 @@ function compileImports(
         const found = resolver.resolve(parseSpecifier(specifier)[0], filename, 'import', importExtensions);
         const problem = /^[./]/.test(specifier) ? 'does not exist' : 'is not installed';
         if (found === null) throw new Error(`imports "${specifier}", which ${problem}`);
-        if (!isBuiltin(found) && !/\.(?:json|node)$/.test(found)) filenames.add(found);
+        if (!isBuiltin(found) && /(?:\.[cm]?[jt]sx?|\/[^./]*)$/.test(found)) filenames.add(found);
       }
     } catch (error) {
       const { message, stack = '' } = error as Error;
@@ -328,9 +329,7 @@ function hideUndiciInHttp(): void {
   }
   replaceMembers(http, {
     setGlobalProxyFromEnv: (env = thread.env) =>
-      Object.entries(env).some(([name, value]) => /^https?_proxy$/i.test(name) && value)
-        ? notSimulatedStub('http.setGlobalProxyFromEnv with a proxy')()
-        : () => undefined,
+      namesProxy(env) ? notSimulatedStub('http.setGlobalProxyFromEnv with a proxy')() : () => undefined,
   });
 }
 
@@ -339,15 +338,21 @@ function hideUndiciInHttp(): void {
  * `vm`. The runtime itself cannot use `import()` afterwards.
  */
 function installDynamicImport(): void {
-  const { setImportModuleDynamicallyCallback } = internalBinding('module_wrap') as Record<string, Callback>;
-  setImportModuleDynamicallyCallback?.(async (_: unknown, specifier: string, ...rest: unknown[]) => {
-    const process = current();
-    const loader = loaderOf(process);
-    const referrer = String(rest.at(-1));
-    const from =
-      process.scripts.get(referrer)?.filename ?? (referrer.startsWith('/') ? referrer : loader.main);
-    return loader.import(specifier, from);
-  });
+  const { setImportModuleDynamicallyCallback, kSourcePhase } = internalBinding('module_wrap') as {
+    readonly setImportModuleDynamicallyCallback: Callback;
+    readonly kSourcePhase: number;
+  };
+  setImportModuleDynamicallyCallback(
+    async (_: unknown, specifier: string, phase: number, attributes: ImportAttributes, name: unknown) => {
+      const process = current();
+      const loader = loaderOf(process);
+      const referrer = String(name);
+      const from =
+        process.scripts.get(referrer)?.filename ?? (referrer.startsWith('/') ? referrer : loader.main);
+      if (phase === kSourcePhase) return loader.importSource(specifier, from);
+      return loader.import(specifier, from, attributes);
+    },
+  );
 }
 
 /**

@@ -95,14 +95,18 @@ function parseManifest(text: string): Manifest {
 }
 
 /** Node's search for a path: the file, the file with each extension, and then the directory's entry. */
-function probe(view: FileView, path: string, extensions: readonly string[]): string | null {
+function probe(
+  view: FileView,
+  path: string,
+  extensions: readonly string[],
+  isPlainNode = false,
+): string | null {
   const asFile = (base: string): string | undefined =>
-    // TypeScript sources import each other by the name of their compiled output.
     [
       base,
       ...extensions.map((each) => base + each),
-      base.replace(/\.([cm]?)js(x?)$/, '.$1ts$2'),
-      base.replace(/\.js$/, '.tsx'),
+      // TypeScript sources import each other by the name of their compiled output.
+      ...(isPlainNode ? [] : [base.replace(/\.([cm]?)js(x?)$/, '.$1ts$2'), base.replace(/\.js$/, '.tsx')]),
     ].find((each) => view.kindOf(each) === 'file');
   const file = /[\\/]$/.test(path) ? undefined : asFile(path);
   if (file !== undefined || view.kindOf(path) !== 'directory') return file ?? null;
@@ -114,6 +118,12 @@ function probe(view: FileView, path: string, extensions: readonly string[]): str
     asFile(view.join(path, 'index')) ??
     null
   );
+}
+
+/** Finds the module at a path. Node's `import` tries no extension and no directory. */
+function findAt(view: FileView, path: string, { kind, extensions, isPlainNode }: SearchRules): string | null {
+  if (!isPlainNode || kind === 'require') return probe(view, path, extensions, isPlainNode);
+  return view.kindOf(path) === 'file' ? path : null;
 }
 
 /** Returns the `node_modules` directories that Node searches from a normalized path, nearest first. */
@@ -200,8 +210,7 @@ function resolveWithConditions(request: string, from: string, kind: RequestKind,
 function resolvePackage(
   request: string,
   from: string,
-  kind: RequestKind,
-  conditions: readonly string[],
+  { kind, conditions, isPlainNode }: SearchRules,
 ): string | null {
   recordPackageLookup(request, from);
   const chosen = conditions.length === 0 ? null : resolveWithConditions(request, from, kind, conditions);
@@ -216,7 +225,7 @@ function resolvePackage(
   if (kind === 'import') resolvers.reverse();
   let failure: unknown;
   // TypeScript may be written for a bundler, which accepts what either resolver accepts.
-  for (const resolve of needsSwc(from) ? resolvers : resolvers.slice(0, 1))
+  for (const resolve of needsSwc(from) && !isPlainNode ? resolvers : resolvers.slice(0, 1))
     try {
       const found = resolve();
       return isAbsolute(found) || isBuiltin(found) ? found : null;
@@ -239,19 +248,21 @@ interface SearchRules {
   /** In the order in which they are tried. */
   readonly extensions: readonly string[];
   readonly conditions: readonly string[];
+  readonly isPlainNode: boolean;
   /** Equal for equal rules. */
   readonly key: string;
 }
 
-function resolveOnRealDisk(request: string, from: string, { kind, extensions, conditions }: SearchRules) {
+function resolveOnRealDisk(request: string, from: string, rules: SearchRules) {
   const find = (path: string): string | null => {
-    const found = probe(realDisk, path, extensions);
+    const found = findAt(realDisk, path, rules);
     return found === null ? null : followLinks(found);
   };
   if (isRelative(request) || isAbsolute(request))
     return find(absolute(dirname(from), request) + (/(?:^|\/)\.{0,2}$/.test(request) ? '/' : ''));
-  const aliases = !needsSwc(from) ? [] : outsideProcesses(() => aliasesOf(request, from));
-  return aliases.map(find).find((each) => each !== null) ?? resolvePackage(request, from, kind, conditions);
+  const aliases =
+    !needsSwc(from) || rules.isPlainNode ? [] : outsideProcesses(() => aliasesOf(request, from));
+  return aliases.map(find).find((each) => each !== null) ?? resolvePackage(request, from, rules);
 }
 
 /** An edge of the module graph. */
@@ -289,6 +300,11 @@ export class Resolver implements FileView {
   readonly join = posix.join.bind(posix);
   /** Returns the requests to try first for one in the project's own code, by a test runner's aliases. */
   aliasesOf: ((request: string) => readonly string[]) | undefined;
+  /**
+   * Whether modules are found and checked by Node's own rules (see plain_node.ts). Otherwise they may be
+   * written for a compiler or a bundler.
+   */
+  isPlainNode = false;
   private readonly mounts: Mounts;
   private readonly peek: (path: string) => PeekResult;
   private readonly replacements: Readonly<Record<string, string>>;
@@ -299,6 +315,7 @@ export class Resolver implements FileView {
   private lastRules: SearchRules | undefined;
   /** As in Node, a request keeps its result even if the program then deletes the file. */
   private readonly resolutions = new Map<string, string>();
+  private readonly replacementFiles = new Set<string>();
   private readonly packageTypes = new Map<string, unknown>();
 
   constructor(
@@ -329,7 +346,7 @@ export class Resolver implements FileView {
   ): string | null {
     if (isBuiltin(request)) return request;
     const rules = this.rulesOf(from, kind, extensions);
-    const replacement = this.replacementOf(request, from, rules);
+    const replacement = this.replacementOf(request, from, kind, extensions);
     if (replacement !== null) return replacement;
     if (this.aliasesOf !== undefined && !isInstalled(from) && !posix.isAbsolute(request))
       for (const alias of this.aliasesOf(request)) {
@@ -351,23 +368,37 @@ export class Resolver implements FileView {
     return found;
   }
 
-  private rulesOf(from: string, kind: RequestKind, registered: readonly string[]): SearchRules {
+  private rulesOf(
+    from: string,
+    kind: RequestKind,
+    registered: readonly string[],
+    isPlainNode = this.isPlainNode && !this.isReplacement(from),
+  ): SearchRules {
     const { lastRules, conditions } = this;
-    const extensions = needsSwc(from)
-      ? [...sourceExtensions, ...registered]
-      : [...registered, ...sourceExtensions];
-    if (lastRules?.kind === kind && areEqual(lastRules.extensions, extensions)) return lastRules;
-    const key = `${kind}\n${extensions.join()}\n${conditions.join()}`;
-    return (this.lastRules = { kind, extensions, conditions, key });
+    const compiled = isPlainNode ? [] : sourceExtensions;
+    const extensions = needsSwc(from) ? [...compiled, ...registered] : [...registered, ...compiled];
+    if (
+      lastRules?.kind === kind &&
+      lastRules.isPlainNode === isPlainNode &&
+      areEqual(lastRules.extensions, extensions)
+    )
+      return lastRules;
+    const key = `${kind}\n${extensions.join()}\n${conditions.join()}\n${isPlainNode}`;
+    return (this.lastRules = { kind, extensions, conditions, isPlainNode, key });
+  }
+
+  /** Whether the `replace` option has led to this file. */
+  isReplacement(filename: string): boolean {
+    return this.replacementFiles.has(filename);
   }
 
   /** Resolves what the `replace` option names instead: a real path, or a package of the program. */
-  private replacementOf(request: string, from: string, rules: SearchRules) {
+  private replacementOf(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
     const name = Object.keys(this.replacements).find((each) => `${request}/`.startsWith(`${each}/`));
     if (name === undefined) return null;
     const target = `${this.replacements[name]}${request.slice(name.length)}`;
     if (isBuiltin(target)) return target;
-    const found = followEdge(target, this.program, rules);
+    const found = followEdge(target, this.program, this.rulesOf(from, kind, extensions, false));
     if (found === null)
       throw Object.assign(
         new Error(`Cannot find module '${this.mounts.hideRealPaths(target)}', which replaces '${request}'`),
@@ -377,6 +408,7 @@ export class Resolver implements FileView {
       );
     // A replacement may wrap the original.
     const path = this.mounts.simulatedPathOf(found.target);
+    this.replacementFiles.add(path);
     return path === from ? null : path;
   }
 
@@ -388,15 +420,15 @@ export class Resolver implements FileView {
     return this.peek(path) === null ? null : path;
   }
 
-  private searchMachine(
-    request: string,
-    from: string,
-    { extensions }: SearchRules,
-    folders: readonly string[],
-  ) {
+  private searchMachine(request: string, from: string, rules: SearchRules, folders: readonly string[]) {
     const bases = isRelative(request) || posix.isAbsolute(request) ? [posix.dirname(from)] : folders;
     for (const base of bases) {
-      const found = probe(this, posix.resolve(base, request), extensions);
+      const path = posix.resolve(base, request);
+      // A package's own name always leads to its directory's entry.
+      const isPackage = /^(?:@[^/]+\/)?[^./][^/]*$/.test(request);
+      const found = isPackage
+        ? probe(this, path, rules.extensions, rules.isPlainNode)
+        : findAt(this, path, rules);
       if (found !== null) return found;
     }
     return null;
@@ -442,6 +474,12 @@ export class Resolver implements FileView {
       code: 'ENOENT',
       path,
     });
+  }
+
+  /** Reads a file that `resolve` has found. */
+  readBytes(path: string): Uint8Array {
+    const found = this.look(path);
+    return found instanceof Uint8Array ? found : hostFiles.bytes(this.mounts.realPathOf(path) ?? '');
   }
 
   /** Describes a module for `compileModule`. */

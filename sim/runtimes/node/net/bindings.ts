@@ -17,6 +17,7 @@ import { internalBinding, requireInternal } from '../internals.ts';
 import { loadAsOnLinux } from '../linux.ts';
 import { currentOrNone, notSimulatedStub } from '../process.ts';
 import { ChannelHandle, getaddrinfo, getnameinfo } from './dns.ts';
+import { installHttp2Clock } from './http2_clock.ts';
 import { installHttp2Ticks } from './http2_ticks.ts';
 import { installHttpParsers } from './http_parsers.ts';
 import { PipeHandle, TcpHandle } from './socket_handles.ts';
@@ -81,6 +82,7 @@ export function installNetwork(): void {
   loadAsOnLinux('net');
   installHttpParsers();
   installHttp2Ticks();
+  installHttp2Clock();
   // `net` would load these on first use, during whichever process happens to run.
   for (const name of ['dns', 'cluster']) requireInternal(name);
 }

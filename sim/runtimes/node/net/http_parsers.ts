@@ -76,6 +76,8 @@ export function installHttpParsers(): void {
     'initialize',
     (initialize) =>
       function (this: Parser, ...args: unknown[]) {
+        // Without a size, the parser would take the host's `--max-http-header-size`.
+        args[2] ||= current().httpHeaderBytesMax;
         initialize.apply(this, args);
         if (!args.some((each) => each instanceof (ConnectionsList as unknown as typeof Object))) return;
         const process = current();

@@ -16,7 +16,7 @@ import { project } from './project.ts';
 type Files = Readonly<Record<string, string>>;
 
 /** Returns a project, and a function that runs its entry module through the cache. */
-function cachedProgram(files: Files, entry = 'main.mjs') {
+function cachedProgram(files: Files, entry = 'main.mjs', nodeArgs: readonly string[] = []) {
   const folder = project(files);
   let runs = 0;
   const run = (): string => {
@@ -24,7 +24,7 @@ function cachedProgram(files: Files, entry = 'main.mjs') {
     let output = '';
     const scenario = completeScenario(
       {
-        machines: { app: node(join(folder, entry), { restart: 'never' }) },
+        machines: { app: node(join(folder, entry), { restart: 'never', nodeArgs }) },
         nemesis: { faults: [] },
         check: ({ logs }: RunState) =>
           void (output = logs()
@@ -212,7 +212,8 @@ it.for(sample(edits, 4))(
   ([, files, change], { skip }) => {
     // On Windows, only privileged users can create symbolic links.
     skip(process.platform === 'win32' && Object.values(files).some((text) => text.startsWith('-> ')));
-    const { folder, cached, runs } = cachedProgram({});
+    const isCompiled = Object.keys(files).some((name) => name.endsWith('.ts'));
+    const { folder, cached, runs } = cachedProgram({}, 'main.mjs', isCompiled ? ['--import', 'tsx'] : []);
     edit(folder, files);
     expect(cached().result).toBe('1');
     edit(folder, { 'unrelated.txt': '' });

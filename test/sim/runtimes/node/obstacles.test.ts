@@ -12,7 +12,8 @@ const packages = {
   'node_modules/rewraps/index.js': `let binding;
     try { binding = require('@rewraps/rewraps-linux-x64'); } catch {}
     if (!binding) throw new Error('reinstall me');
-    module.exports = binding;`,
+    module.exports = binding;
+    module.exports.resize = binding.resize;`,
   'node_modules/@rewraps/rewraps-linux-x64/index.js': `module.exports = require('./a.node');`,
   'node_modules/modern/package.json': '{ "type": "module", "main": "index.js" }',
   'node_modules/modern/index.js': `import { createRequire } from 'node:module';

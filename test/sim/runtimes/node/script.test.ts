@@ -67,7 +67,7 @@ it.for([
     '--enable-source-maps -r dotenv/config a.js --x',
   ],
   ['node $FLAGS a.js --port ${PORT:-3000} "$NONE" x', 'a.js --port 3000  x'],
-  ['export F="--a --b" && node $F $PWD/a.js', '--a --b a.js'],
+  ['export F="--no-warnings --expose-gc" && node $F $PWD/a.js', '--no-warnings --expose-gc a.js'],
   ['node a.js 2>&1 | pino-pretty -c', 'a.js'],
   [
     'tsx watch --clear-screen=false --ignore x --env-file .env src/main.ts y',

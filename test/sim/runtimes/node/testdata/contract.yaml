@@ -17,7 +17,7 @@ global globalThis:
     PerformanceResourceTiming QuotaExceededError RangeError ReferenceError Reflect Request Response String
     SubtleCrypto SuppressedError SyntaxError Temporal TypeError URIError WeakRef WebAssembly WebSocket
     clearImmediate clearInterval clearTimeout console crypto fetch localStorage navigator performance process
-    sessionStorage setImmediate setInterval setTimeout
+    queueMicrotask sessionStorage setImmediate setInterval setTimeout
   simulated elsewhere: CompressionStream DecompressionStream Storage URL
   harmless: AbortController Array ArrayBuffer AsyncDisposableStack BigInt64Array BigUint64Array Blob Boolean
     ByteLengthQueuingStrategy CountQueuingStrategy CryptoKey DataView DisposableStack EventTarget
@@ -28,7 +28,7 @@ global globalThis:
     TransformStreamDefaultController URLPattern URLSearchParams Uint16Array Uint32Array Uint8Array
     Uint8ClampedArray WeakMap WeakSet WritableStream WritableStreamDefaultController
     WritableStreamDefaultWriter atob btoa decodeURI decodeURIComponent encodeURI encodeURIComponent escape
-    eval global globalThis isFinite isNaN parseFloat parseInt queueMicrotask structuredClone unescape
+    eval global globalThis isFinite isNaN parseFloat parseInt structuredClone unescape
 global Math:
   simulated: random
   harmless: abs acos acosh asin asinh atan atan2 atanh cbrt ceil clz32 cos cosh exp expm1 f16round floor
@@ -59,8 +59,8 @@ global crypto.subtle:
   simulated: decapsulateBits decapsulateKey decrypt deriveBits deriveKey digest encapsulateBits
     encapsulateKey encrypt exportKey generateKey getPublicKey importKey sign unwrapKey verify wrapKey
 modules:
-  simulated: _http_common async_hooks buffer child_process cluster console crypto domain fs fs/promises
-    http http2 inspector inspector/promises module os perf_hooks process repl sqlite sys timers
+  simulated: _http_common async_hooks buffer child_process cluster console crypto domain fs fs/promises http
+    http2 https inspector inspector/promises module os perf_hooks process repl sqlite sys timers
     timers/promises tls trace_events tty util v8 vm wasi worker_threads zlib
   simulated elsewhere: _http_agent _http_client _http_incoming _http_outgoing _http_server _tls_common
     _tls_wrap dgram diagnostics_channel dns dns/promises https net readline readline/promises
@@ -72,10 +72,10 @@ module process:
     addUncaughtExceptionCaptureCallback argv availableMemory binding chdir constrainedMemory cpuUsage cwd
     dlopen emitWarning env execArgv exit features finalization getActiveResourcesInfo getBuiltinModule getegid
     geteuid getgid getgroups getuid hasUncaughtExceptionCaptureCallback hrtime initgroups kill loadEnvFile
-    mainModule memoryUsage openStdin reallyExit release report resourceUsage setSourceMapsEnabled
+    mainModule memoryUsage nextTick openStdin reallyExit release report resourceUsage setSourceMapsEnabled
     setUncaughtExceptionCaptureCallback setegid seteuid setgid setgroups setuid stderr stdin stdout
     threadCpuUsage umask uptime versions
-  harmless: allowedNodeEnvironmentFlags config nextTick ref unref
+  harmless: allowedNodeEnvironmentFlags config ref unref
   refused: _debugEnd _debugProcess _fatalException _linkedBinding _preload_modules
     _startProfilerIdleNotifier _stopProfilerIdleNotifier _tickCallback execve moduleLoadList
     sourceMapsEnabled
@@ -97,10 +97,10 @@ module crypto:
     timingSafeEqual
   refused: setEngine setFips
 module v8:
-  simulated: getCppHeapStatistics getHeapCodeStatistics getHeapSpaceStatistics getHeapStatistics
-    promiseHooks setFlagsFromString setHeapProfileNearHeapLimit setHeapSnapshotNearHeapLimit stopCoverage
-    takeCoverage
-  harmless: DefaultDeserializer DefaultSerializer Deserializer Serializer cachedDataVersionTag
+  simulated: DefaultSerializer Serializer getCppHeapStatistics getHeapCodeStatistics getHeapSpaceStatistics
+    getHeapStatistics promiseHooks setFlagsFromString setHeapProfileNearHeapLimit setHeapSnapshotNearHeapLimit
+    stopCoverage takeCoverage
+  harmless: DefaultDeserializer Deserializer cachedDataVersionTag
     deserialize isStringOneByteRepresentation serialize startupSnapshot
   refused: GCProfiler getHeapSnapshot queryObjects startCpuProfile startHeapProfile writeHeapSnapshot
 module vm:
@@ -109,9 +109,9 @@ module vm:
   harmless: constants createScript isContext runInThisContext
   refused: measureMemory
 module util:
-  simulated: debug debuglog deprecate parseArgs setTraceSigInt
+  simulated: aborted debug debuglog deprecate parseArgs setTraceSigInt
   simulated elsewhere: debounce getCallSites throttle
-  harmless: MIMEParams MIMEType TextDecoder TextEncoder _errnoException _exceptionWithHostPort _extend aborted
+  harmless: MIMEParams MIMEType TextDecoder TextEncoder _errnoException _exceptionWithHostPort _extend
     callbackify convertProcessSignalToExitCode diff format formatWithOptions getSystemErrorMap
     getSystemErrorMessage getSystemErrorName inherits inspect isArray isDeepStrictEqual
     isPartialDeepStrictEqual markPromiseAsHandled parseEnv promisify stripVTControlCharacters styleText
@@ -151,10 +151,10 @@ module module:
   harmless: SourceMap constants stripTypeScriptTypes
   refused: _readPackage _stat
 module http:
-  simulated: CloseEvent MessageEvent WebSocket setGlobalProxyFromEnv
+  simulated: CloseEvent MessageEvent WebSocket maxHeaderSize setGlobalProxyFromEnv
   simulated elsewhere: Agent ClientRequest Server createServer get globalAgent request
   harmless: IncomingMessage METHODS OutgoingMessage STATUS_CODES ServerResponse _connectionListener
-    isValidHeaderName isValidHeaderValue maxHeaderSize setMaxIdleHTTPParsers validateHeaderName
+    isValidHeaderName isValidHeaderValue setMaxIdleHTTPParsers validateHeaderName
     validateHeaderValue websocketMask websocketUnmask
 module tls:
   simulated: getCACertificates setDefaultCACertificates
@@ -306,8 +306,8 @@ binding http_parser.HTTPParser.prototype:
 binding http_parser.ConnectionsList.prototype:
   simulated: active all expired idle
 binding http2:
-  simulated: setCallbackFunctions
-  harmless: Http2Session Http2Stream constants nameForErrorCode nghttp2ErrorString optionsBuffer
+  simulated: Http2Session setCallbackFunctions
+  harmless: Http2Stream constants nameForErrorCode nghttp2ErrorString optionsBuffer
     packSettings refreshDefaultSettings sessionState sessionStats settingsBuffer streamState streamStats
 binding zlib:
   simulated: BrotliDecoder BrotliEncoder Zlib ZstdCompress ZstdDecompress
