@@ -1,6 +1,7 @@
 // `npm run suite -- compatibility [PATTERN]`: runs each case of cases.ts under detcd, and compares the
 // outcome with results.json. With DETCD_UPDATE=1 it records them instead, and regenerates
 // docs/reference/compatibility.md. A failing run is saved in runs/compatibility.
+// With --determinism it runs each case twice and once observed instead, and compares the digests.
 // Once detcd is built, you can run this file directly.
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -8,12 +9,13 @@ import { delimiter, dirname, join } from 'node:path';
 import type { Client, HttpResponse, Scenario } from 'detcd';
 import { measuredCommit } from '../../../bench/records/commit.ts';
 import { fail, install, root } from '../../../tools/setup.ts';
+import { findNondeterminism, probeArgs } from '../determinism_net.ts';
 import type { App, Case } from './cases.ts';
 import type { Results } from './document.ts';
 
 const here = import.meta.dirname;
 install(here);
-const { node } = await import('detcd');
+const { node, run } = await import('detcd');
 const { groups } = await import('./cases.ts');
 const { formatDocument } = await import('./document.ts');
 const { outcomeOf, print } = await import('../case_outcome.ts');
@@ -48,19 +50,14 @@ function build({ directory, build: command, server }: App, version: string) {
   return join(cwd, server);
 }
 
-function scenarioOf({
-  packages: [name],
-  program,
-  app,
-  machines,
-  env = {},
-  request,
-  verify = () => true,
-}: Case): Scenario {
+function scenarioOf(
+  { packages: [name], program, app, machines, env = {}, request, verify = () => true }: Case,
+  nodeArgs: readonly string[] = [],
+): Scenario {
   const file =
     app === undefined ? join(here, 'programs', program as string) : build(app, manifestOf(name).version);
   return {
-    machines: { ...machines?.(), app: node(file, { env, restart: 'never' }) },
+    machines: { ...machines?.(), app: node(file, { env, restart: 'never', nodeArgs }) },
     primary: 'app',
     nemesis: { faults: [] },
     durationMs: 8000,
@@ -82,12 +79,26 @@ function scenarioOf({
   };
 }
 
-const pattern = new RegExp(process.argv.slice(2).join('|'));
+const pattern = new RegExp(
+  process.argv
+    .slice(2)
+    .filter((word) => word !== '--determinism')
+    .join('|'),
+);
 const cases = Object.values(groups)
   .flat()
   .filter(({ packages }) => pattern.test(packages[0]));
 if (cases.length === 0)
   fail(`no package matches "${pattern.source}": see test/external/compatibility/cases.ts.`);
+
+if (process.argv.includes('--determinism')) {
+  const differing = cases.filter((each) => {
+    const difference = findNondeterminism(run, scenarioOf(each, probeArgs));
+    print(`${each.packages[0].padEnd(26)}${difference ?? 'repeats exactly'}`);
+    return difference !== undefined;
+  });
+  process.exit(differing.length > 0 ? 1 : 0);
+}
 
 const updates = process.env['DETCD_UPDATE'] === '1';
 const commit = updates ? measuredCommit() : '';

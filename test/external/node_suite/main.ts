@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import {
+  compareRuns,
   eligibleTests,
   expectedFailures,
   failsOnNodeFile,
@@ -23,9 +24,15 @@ const command: Command = new Command('npm run suite -- node-suite')
   .option('--failing', 'run only the expected failures')
   .option('--logs', 'print what the tests print')
   .option('--json', 'print only the results, as JSON')
+  .option('--determinism', 'run the tests of all modules twice and once observed, and compare the digests')
+  .option('--every <N>', 'with --determinism, take only each Nth test', '1')
   .option('--on-node', 'run the tests on real Node, and update fails_on_node.json (not as root)')
   .parse();
-const options = command.opts<Partial<Record<'separate' | 'failing' | 'logs' | 'json' | 'onNode', true>>>();
+const options = command.opts<
+  Partial<Record<'separate' | 'failing' | 'logs' | 'json' | 'onNode' | 'determinism', true>> & {
+    every: string;
+  }
+>();
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const source = process.env['DETCD_NODE_SOURCE'];
@@ -72,7 +79,33 @@ function runSuite(): void {
   print(`${unexpected} results differ from test/external/node_suite/expected_failures`);
 }
 
-if (options.onNode) {
+/** A test need not pass for this, so it also takes those of the modules that the table leaves out. */
+function checkDeterminism(): void {
+  const [pattern, every] = [new RegExp(command.processedArgs[0] as string), Number(options.every)];
+  if (!Number.isInteger(every) || every < 1)
+    command.error(`--every: expected a positive integer, got "${options.every}".`);
+  const names = publicTests(folder, [String.raw`\w+`])
+    .filter((name) => pattern.test(name))
+    .filter((_, at) => at % every === 0);
+  if (names.length === 0) command.error(`No test matches ${pattern}.`);
+  const counts = { same: 0, different: 0, unusable: 0 };
+  for (const name of names)
+    try {
+      const difference = compareRuns(folder, name);
+      counts[difference === undefined ? 'same' : 'different']++;
+      if (difference !== undefined) print(`${name}: ${difference}`);
+    } catch (error) {
+      // For example, it imports a helper that needs Node's internals.
+      if ((error as Error).name !== 'UsageError') throw error;
+      counts.unusable++;
+    }
+  print(`${counts.same} tests repeat exactly, ${counts.different} differ, and ${counts.unusable} cannot run`);
+  process.exitCode = counts.different > 0 ? 1 : 0;
+}
+
+if (options.determinism) {
+  checkDeterminism();
+} else if (options.onNode) {
   const failing = publicTests(folder).filter((name) => !passesOnNode(folder, name));
   writeFileSync(failsOnNodeFile, `${JSON.stringify(failing, null, 2)}\n`);
 } else {

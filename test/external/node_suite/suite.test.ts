@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { eligibleTests, expectedFailures, prepare, simulate } from './suite.ts';
+import { compareRuns, eligibleTests, expectedFailures, prepare, simulate } from './suite.ts';
 
 it('tells passing tests from those that fail, hang or use internals', { tags: 'slow' }, () => {
   const source = mkdtempSync(join(tmpdir(), 'detcd-node-source-'));
@@ -23,6 +23,7 @@ it('tells passing tests from those that fail, hang or use internals', { tags: 's
     { name: 'test-timers-endless', outcome: 'hangs' },
     { name: 'test-timers-never-called', outcome: 'differs' },
   ]);
+  expect(compareRuns(folder, 'test-timers-called')).toBeUndefined();
 });
 
 it('has a reason for each expected failure', () => {

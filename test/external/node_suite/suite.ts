@@ -21,6 +21,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../../core/host/package_root.ts';
 import type * as Library from '../../../sim/api/library.ts';
+import { findNondeterminism, probeArgs } from '../determinism_net.ts';
 
 // The bundle loads three times faster than the compiled modules, and `--separate` loads it once per test.
 const { node, run } = (await import(new URL('dist/program/library.js', packageRoot).href)) as typeof Library;
@@ -88,8 +89,8 @@ export function prepare(source: string): string {
 const pathOf = (folder: string, name: string): string => join(folder, 'test/parallel', `${name}.js`);
 
 /** Returns the names of the tests that use only public APIs. */
-export function publicTests(folder: string): string[] {
-  const pattern = new RegExp(`^(test-(?:${modules.join('|')})-.*)\\.js$`);
+export function publicTests(folder: string, ofModules: readonly string[] = modules): string[] {
+  const pattern = new RegExp(`^(test-(?:${ofModules.join('|')})-.*)\\.js$`);
   return readdirSync(join(folder, 'test/parallel'))
     .flatMap((file) => pattern.exec(file)?.[1] ?? [])
     .filter((name) => !usesInternals.test(readFileSync(pathOf(folder, name), 'utf8')));
@@ -118,16 +119,29 @@ export function passesOnNode(folder: string, name: string): boolean {
 /** Tests connect to closed ports and unknown hosts on purpose. */
 const absent = ['localhost', '127.0.0.1', '::1', 'google.com', 'dne.example.com', '*'.repeat(64)];
 
+function scenarioOf(folder: string, name: string, nodeArgs: readonly string[] = []): Library.Scenario {
+  return {
+    machines: {
+      m: node(pathOf(folder, name), { restart: 'never', absent, env: { SCRATCH: '/tmp/t' }, nodeArgs }),
+    },
+    durationMs: 20_000,
+    recoveryMs: 0,
+    nemesis: { faults: [] },
+  };
+}
+
+/** Returns the way in which repeated or observed runs of a test differ, if they do. */
+export function compareRuns(folder: string, name: string): string | undefined {
+  return findNondeterminism(run, scenarioOf(folder, name, probeArgs));
+}
+
 /** Runs a test in the simulator. `onLog` receives each line that it printed. */
 export function simulate(folder: string, name: string, onLog?: (line: string) => void): TestResult {
   const seen = { code: undefined as number | undefined, lines: [] as string[] };
   try {
     const { violations, checks } = run(
       {
-        machines: { m: node(pathOf(folder, name), { restart: 'never', absent, env: { SCRATCH: '/tmp/t' } }) },
-        durationMs: 20_000,
-        recoveryMs: 0,
-        nemesis: { faults: [] },
+        ...scenarioOf(folder, name),
         check({ exits, logs }) {
           seen.code = exits[0]?.code;
           seen.lines = logs().map(({ text }) => text);
