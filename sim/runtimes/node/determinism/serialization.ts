@@ -18,6 +18,7 @@ const numberTags = 'IU^';
 const containerTags: Readonly<Record<string, string>> = { o: '{', ';': ':', "'": ',' };
 /** Node's own kinds of host object above this are not views of bytes. */
 const lastViewKind = 13;
+const noBytes: Uint8Array = Buffer.alloc(0);
 
 /** Thrown at bytes that are not one plain value, as from `writeRawBytes`. They then stay as they are. */
 class UnknownFormat extends Error {}
@@ -136,7 +137,7 @@ class Rewriter {
     this.varint();
     this.varint();
     if (indexes.length < length) return;
-    for (const [from, to] of indexes) this.parts.fill(new Uint8Array(), from, to);
+    for (const [from, to] of indexes) this.parts.fill(noBytes, from, to);
     this.parts[start] = Buffer.from('A');
     this.parts.splice(end, Infinity, tagged('$', properties - length), Buffer.of(...varintOf(length)));
   }

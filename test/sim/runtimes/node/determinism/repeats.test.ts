@@ -44,7 +44,7 @@ it.for(Object.entries(programs))('repeats %s', { tags: 'slow' }, ([, program]) =
   const [first, ...others] = runs.map(({ trace }) => trace.strings.join('\n').split('\n'));
   expect(others).toEqual([first, first]);
   expect(runs.map(({ info }) => [info.digest, info.verdict.violations])).toEqual(
-    Array(3).fill([runs[0]?.info.digest, []]),
+    runs.map(() => [runs[0]?.info.digest, []]),
   );
 });
 
