@@ -46,7 +46,7 @@ export class SyntaxTree {
     if (node.type !== 'Identifier' || parent === undefined || 'label' in parent) return false;
     const isName =
       ('property' in parent && parent.property === node) || ('key' in parent && parent.key === node);
-    return !isName || ('computed' in parent && parent.computed === true);
+    return !isName || ('computed' in parent && parent.computed);
   }
 }
 
@@ -64,7 +64,7 @@ function textOf(node: Node | null | undefined): string | undefined {
 /** Returns the name of the property that a member expression reads or a member defines, if it is constant. */
 export function keyOf(node: Node): string | undefined {
   const key = 'property' in node ? node.property : 'key' in node ? node.key : undefined;
-  return 'computed' in node && node.computed === true ? textOf(key) : nameOf(key);
+  return 'computed' in node && node.computed ? textOf(key) : nameOf(key);
 }
 
 /** Returns the module that a node loads at run time, if it is an import, a re-export or a `require`. */
