@@ -1,7 +1,7 @@
 /**
  * Finds the definition of what an expression in the user's files means. It follows variables, members of
- * objects and classes, and the imports and exports of both kinds of module. If in doubt, as when a variable is
- * assigned again, it finds none.
+ * objects and classes, and the imports and exports of both kinds of module. If in doubt, as when a variable
+ * is assigned again, it finds none.
  */
 import type { Node } from '@babel/types';
 import { resolveImport } from './sources.ts';

@@ -28,8 +28,8 @@ export function findPlainYield(file: string): string {
 }
 
 /**
- * Throws UsageError if a statement of the script, or of a generator that it calls, drops a script unstarted: it
- * only calls `defaultNemesis` or a generator function, or it passes one to `forEach`.
+ * Throws UsageError if a statement of the script, or of a generator that it calls, drops a script unstarted:
+ * it only calls `defaultNemesis` or a generator function, or it passes one to `forEach`.
  */
 export function checkHelperCalls(file: string, script: (...args: never[]) => unknown): void {
   const found = findScript(file, script);
@@ -77,7 +77,7 @@ function problemOf(tree: SyntaxTree, call: Call): string | undefined {
     : undefined;
 }
 
-/** What a compiler keeps of a generator: the order of its yields and calls, and most of its words. */
+/** The parts of a generator that a compiler keeps: the order of its yields and calls, and most words. */
 interface Outline {
   readonly steps: string;
   readonly words: ReadonlySet<unknown>;
@@ -104,7 +104,7 @@ function outlineOf(generator: Node): Outline {
   });
 }
 
-/** Finds the generator that is most like the script, in `file` or else in the user's files that it imports. */
+/** Finds the generator that is most like the script, in `file` or else in the files that it imports. */
 function findScript(file: string, script: (...args: never[]) => unknown): Definition | undefined {
   const compiled = SyntaxTree.ofFunction(script).nodes.find(isGenerator);
   if (compiled === undefined) return undefined;

@@ -11,8 +11,8 @@
  * that is the work of one ordinary run, which makes it a quarter of a test's work. Equal budgets would cut
  * every outage of a busy program short, so one outage in four gets most of their sum.
  *
- * A slow heartbeat first shows in the extension. Its connection is then forgotten, which no earlier fault could
- * have done in silence (world/heartbeats.ts).
+ * A slow heartbeat first shows in the extension. Its connection is then forgotten, which no earlier fault
+ * could have done in silence (world/heartbeats.ts).
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Script } from '../../world/script.ts';

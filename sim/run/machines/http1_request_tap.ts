@@ -1,6 +1,6 @@
 /**
- * Follows the requests of an HTTP/1 connection (see request_tap.ts). Go's server closes a connection only once
- * the handler has returned. Node's does so as soon as the client has left, and
+ * Follows the requests of an HTTP/1 connection (see request_tap.ts). Go's server closes a connection only
+ * once the handler has returned. Node's does so as soon as the client has left, and
  * runtimes/node/abandoned_requests.ts then follows the handler.
  */
 import { type HttpHead, HttpDecoder, headerValues } from '../../protocols/http1.ts';

@@ -1,12 +1,12 @@
 /**
- * Follows each request that a client sends to a user's program, at the server's end of the connection. It does
- * so for HTTP/1, HTTP/2 and gRPC, in every runtime. There, neither a lost connection nor a client's timeout
- * hides whether the program has ended the request:
+ * Follows each request that a client sends to a user's program, at the server's end of the connection. It
+ * does so for HTTP/1, HTTP/2 and gRPC, in every runtime. There, neither a lost connection nor a client's
+ * timeout hides whether the program has ended the request:
  *
  *     it writes the last byte of the response        ended, whether or not that arrives
  *     it starts an event stream, or an upgrade       ended, because those may stay open
  *     it closes the connection, or its process ends  ended
- *     the client leaves                              the bytes show no more, so the runtime follows the handler
+ *     the client leaves                              the runtime follows the handler from then on
  */
 import { type ByteString, concatBytes, fromBytes, toBytes } from '../../../core/base/bytes.ts';
 import { http2Preface } from '../../protocols/http2.ts';

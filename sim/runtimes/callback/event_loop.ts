@@ -131,7 +131,7 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   startTimer(delayMs: number, fire: Job, isPeriodic = false): void {
     const { host } = this;
     host.checkRunning();
-    host.noteTimeout(delayMs * nsPerMs, isPeriodic);
+    host.noteTimeout(delayMs * nsPerMs);
     this.storms.onTimer();
     host.setTimer(delayMs * nsPerMs, () => this.run(fire));
   }

@@ -6,8 +6,9 @@
  *     a failure  violates rule 1 |  is only counted  | restarts the file's goal of rule 3
  *                           first fault           healed
  *
- * A wrong answer that lasts would take hundreds of rounds to reach the deadline, so the pauses then grow. They
- * do not for a request that is not served, because each attempt may use up one of a pool's dead connections.
+ * A wrong answer that lasts would take hundreds of rounds to reach the deadline, so the pauses then grow.
+ * They do not for a request that is not served, because each attempt may use up one of a pool's dead
+ * connections.
  *
  * A scenario without faults has one round, in which every test gets a result. If a test ends its process or
  * uses up its budget, a new process runs the file's remaining tests.
@@ -144,7 +145,7 @@ export class TestRun {
     }
   }
 
-  /** Returns the pause before a file that keeps getting a wrong answer. One execution starts at the deadline. */
+  /** Returns the pause before a file that keeps getting a wrong answer. It ends by the deadline. */
   private backoffMs({ wrongSinceNs }: FileState): number {
     const { world, recovery } = this.context;
     const { nowNs } = world.scheduler;

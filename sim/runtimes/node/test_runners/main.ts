@@ -7,7 +7,6 @@ import type { ProgramOptions } from '../launch/executable.ts';
 import { startProgram } from '../loader/program.ts';
 import { msg } from '../../../base/message.ts';
 import { type NodeProcess, unavailableError } from '../process.ts';
-import { installWorkloadFetch } from '../worker/workload_fetch.ts';
 import { runJestFile } from './jest.ts';
 import { nodeTestOf, runNodeTestFile } from './node_test.ts';
 import { type TestProcess, testProcessOf } from './test_process.ts';
@@ -19,9 +18,6 @@ const adapters = { jest: runJestFile, vitest: runVitestFile, 'node:test': runNod
 export function startTestFile(process: NodeProcess, start: ProgramOptions): void {
   // A runner's timeouts do not keep the process alive.
   process.activeHandles.add({ what: 'operation' });
-  // A process with a server runs the program under test too, which must get Node's own `fetch`.
-  const hasServer = (): boolean => process.activeHandles.values().some(({ what }) => what === 'server');
-  installWorkloadFetch(process, hasServer);
   startProgram(process, start, () => void runFile(process.own(testProcessOf)));
 }
 

@@ -37,6 +37,7 @@ import { watchHeap } from './heap_watch.ts';
 import { installOperationCalls } from './operation_calls.ts';
 import { watchTurns } from './turn_watch.ts';
 import { startWorkload } from './workload_client.ts';
+import { installWorkloadFetch } from './workload_fetch.ts';
 
 /** The code that services, such as etcd, add to the worker thread. */
 export interface WorkerExtensions {
@@ -196,7 +197,13 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
       const { executable } = event[1];
       if ('builtIn' in executable) return builtIn[executable.builtIn]?.(process);
       if (executable.isWorkload === true) return startWorkload(process, executable);
-      if (executable.test !== undefined) return startTestFile(process, executable);
+      if (executable.test !== undefined) {
+        // A process with a server runs the program under test too, which must get Node's own `fetch`.
+        installWorkloadFetch(process, () =>
+          process.activeHandles.values().some(({ what }) => what === 'server'),
+        );
+        return startTestFile(process, executable);
+      }
       return process.attempt(() => startProgram(process, executable), 'main');
     }
     case 'signal':

@@ -1,6 +1,7 @@
 /**
  * The `fetch` of an async workload or a test file. undici's takes long to load, and several turns for each
- * request, which can cost more than the service under test. So the common case takes a shortcut, and undici does all the rest:
+ * request, which can cost more than the service under test. So the common case takes a shortcut, and undici
+ * does all the rest:
  *
  *     a plain request? -- no --> undici sends it
  *       | yes
