@@ -128,7 +128,7 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
     this.rejectionChecks.push(check);
   }
 
-  startTimer(delayMs: number, fire: Job, isPeriodic = false): void {
+  startTimer(delayMs: number, fire: Job): void {
     const { host } = this;
     host.checkRunning();
     host.noteTimeout(delayMs * nsPerMs);

@@ -14,7 +14,7 @@ export interface GlobalsHost {
   nextTick(job: () => unknown): void;
   queueMicrotask(job: () => unknown): void;
   /** Calls `fire` in a turn of its own. */
-  startTimer(delayMs: number, fire: () => unknown, isPeriodic?: boolean): void;
+  startTimer(delayMs: number, fire: () => unknown): void;
   refuse(api: string): Error;
 }
 
@@ -58,7 +58,7 @@ class Timeout {
       this.#callback();
       if (this.#isPeriodic) this.refresh();
     };
-    this.#loop.startTimer(this.#delayMs, fire, this.#isPeriodic);
+    this.#loop.startTimer(this.#delayMs, fire);
     return this;
   }
 
