@@ -23,6 +23,11 @@ const harmless = /^(?:is[A-Z]|validate|Agent$|BlockList$|SocketAddress$|Stats$|D
 
 let isLoading = false;
 
+function closeAtOnce(fs: Module, [descriptor, callback]: unknown[]): void {
+  (fs['closeSync'] as Callable)(descriptor);
+  if (typeof callback === 'function') setImmediate(callback as Callable, null);
+}
+
 /** Returns the exports of an I/O module that replace its functions. */
 function refusals(id: string, real: Module): Module {
   const names = Object.entries(Object.getOwnPropertyDescriptors(real))
@@ -36,7 +41,12 @@ function refusals(id: string, real: Module): Module {
       if (refusal !== undefined) throw refusal;
     };
     return new Proxy(real[name] as Callable, {
-      apply: (...args) => (check(), Reflect.apply(...args)),
+      apply(target, self, args: unknown[]) {
+        // detect-libc, which many packages load, closes the file that it has read without waiting.
+        if (isLoading && id === 'fs' && name === 'close') return closeAtOnce(real, args);
+        check();
+        return Reflect.apply(target, self, args);
+      },
       construct: (...args) => (check(), Reflect.construct(...args) as object),
     });
   };

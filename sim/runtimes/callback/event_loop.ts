@@ -139,14 +139,19 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   /** Ends the run at the end of this turn, because the program has called `api`. Returns the error. */
   refuse(api: string): UsageError {
     return (this.refusal ??= usageError(
-      this.host.readStack(new Error().stack ?? ''),
+      this.linesOf(new Error().stack),
       `the program calls ${api}, which a callback program cannot use. Give it a transport and storage that use machine.send and machine.disk, ${useNode}.`,
     ));
   }
 
+  /** A frame that still names a bundle is one of esbuild's helpers. */
+  private linesOf(stack = ''): SourceLine[] {
+    return this.host.readStack(stack.replaceAll(/^.*\.scenario-bundle\.mjs:.*$/gm, ''));
+  }
+
   onRealWork(kind: 'promise' | 'callback', stack: string): void {
     this.refusal ??= usageError(
-      this.host.readStack(stack),
+      this.linesOf(stack),
       kind === 'promise'
         ? `this creates a promise that cannot settle in the simulation. If it is an async function, detcd must load the scenario from its own file: export it there, and name that file in simTest's \`file\` or \`programs\` option, or pass its path to \`run\`. If it is an API of Node or the browser, use a synchronous one, ${useNode}.`
         : `this starts work on Node's real event loop, whose callback would never run in the simulation. Use the global timers, machine.send and machine.disk, ${useNode}.`,

@@ -24,6 +24,7 @@ import { forChecks } from 'for-checks';
 import { unbundlable } from 'unbundlable';
 
 const fixture = readFileSync(new URL('package.json', import.meta.url), 'utf8');
+fs.close(fs.openSync(new URL('package.json', import.meta.url)), () => {});
 const programs = {
   async boot({ log, sleep, disk, nowMs }) {
     const startMs = nowMs();

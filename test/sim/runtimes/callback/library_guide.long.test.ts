@@ -28,7 +28,7 @@ it('an async bug is found on threads, shrunk, replayed and exported, and its fix
   expect(swarm).toMatchObject({ code: 1, out: expect.stringContaining('scenario/check') });
   expect(nodeTest('inline.test.ts').stdout).toMatch(/cluster\.ts:\d+: .*`file`/);
   // The step after an `await` has its line.
-  expect(nodeTest('journal.test.ts').stdout).toMatch(/writes .* \(cluster\.ts:7\)[^]*It passes without/);
+  expect(nodeTest('journal.test.ts').stdout).toMatch(/writes [^]* \(cluster\.ts:7\)[^]*It passes without/);
   expect(detcdIn(folder, 'export', 'journal.test.ts', '--out', 'kept.test.ts').code).toBe(0);
   expect(readFileSync(join(folder, 'kept.test.ts'), 'utf8')).toContain("programs: './cluster.ts'");
   expect(nodeTest('kept.test.ts')).toMatchObject({
