@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type BrowserContext, type Page, chromium, firefox } from 'playwright-core';
+import { type BrowserContext, type Page, chromium } from 'playwright-core';
 import { describe, it } from 'vitest';
-import { chromiumPath, chromiumRequired, firefoxPath, missingBrowser } from './chromium.ts';
+import { chromiumPath, chromiumRequired, missingBrowser } from './chromium.ts';
 import { waitMsMax } from '../../support/timeouts.ts';
 
 /** `describe` for browser tests. Without a browser they are skipped, or fail if DETCD_REQUIRE_ORACLES=1. */
@@ -50,30 +50,23 @@ export class TestBrowser {
 
   static async launch(): Promise<TestBrowser> {
     const profile = mkdtempSync(join(tmpdir(), 'detcd-browser-'));
-    const common = { headless: true, timeout: waitMsMax, viewport: { width: 1600, height: 900 } };
-    // This channel drives an ordinary Firefox through WebDriver BiDi.
-    const context =
-      firefoxPath !== undefined
-        ? await firefox.launchPersistentContext(profile, {
-            ...common,
-            channel: 'moz-firefox',
-            executablePath: firefoxPath,
-          })
-        : await chromium.launchPersistentContext(profile, {
-            ...common,
-            executablePath: chromiumPath,
-            args: [
-              '--no-sandbox',
-              '--disable-gpu',
-              '--disable-quic',
-              '--no-first-run',
-              '--disable-background-networking',
-              '--disable-component-update',
-              '--disable-sync',
-              // A name that is not loopback, as under `detcd view --host`.
-              '--host-resolver-rules=MAP classroom.test 127.0.0.1',
-            ],
-          });
+    const context = await chromium.launchPersistentContext(profile, {
+      executablePath: chromiumPath,
+      headless: true,
+      timeout: waitMsMax,
+      viewport: { width: 1600, height: 900 },
+      args: [
+        '--no-sandbox',
+        '--disable-gpu',
+        '--disable-quic',
+        '--no-first-run',
+        '--disable-background-networking',
+        '--disable-component-update',
+        '--disable-sync',
+        // A name that is not loopback, as under `detcd view --host`.
+        '--host-resolver-rules=MAP classroom.test 127.0.0.1',
+      ],
+    });
     context.setDefaultTimeout(waitMsMax);
     return new TestBrowser(context, profile);
   }

@@ -49,9 +49,10 @@ describePage('a run’s page', (stage) => {
     await page.evaluate(`window.left = new WeakRef(document.querySelector('.timeline'))`);
     await page.evaluate(`location.hash = ''`);
     await page.locator('.entry-card').first().waitFor();
+    const session = await page.context().newCDPSession(page);
     await expect
       .poll(async () => {
-        await page.requestGC();
+        await session.send('HeapProfiler.collectGarbage');
         return page.evaluate('window.left.deref() === undefined');
       })
       .toBe(true);
