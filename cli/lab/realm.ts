@@ -159,6 +159,7 @@ function remoteMachine(
 /**
  * Calls the running member's version of a global. The sandbox freezes `Math` and `Date`, so theirs stay real.
  */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the name decides the type
 function callGlobal<Result>(name: string, ...args: unknown[]): Result {
   return activeGlobals()?.functions[name]?.(...(args as never[])) as Result;
 }
