@@ -195,7 +195,10 @@ function printFile({ file, result }: CheckedHistory, explain: boolean, style: St
   }
 }
 
-/** Reads and checks a file, `-` (standard input), or the folder of a Jepsen test or of etcd's robustness suite. */
+/**
+ * Reads and checks a file, `-` (standard input), or the folder of a Jepsen test or of etcd's robustness
+ * suite.
+ */
 function checkFile(path: string, flags: CheckFlags): CheckedHistory | InvalidFile {
   const { model, keys } = flags;
   const requested = { ...(model === undefined ? {} : { model }), ...(keys === undefined ? {} : { keys }) };

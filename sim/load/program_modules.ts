@@ -210,7 +210,7 @@ function whileLoading<Result>(evaluate: () => Result): Result {
   }
 }
 
-/** What the bundle of a scenario's programs gets (runtimes/node/bundler_program.ts). */
+/** The argument of the bundle of a scenario's programs (runtimes/node/bundler_program.ts). */
 export const programHost = {
   builtin,
   /** Calls a function that evaluates modules. */

@@ -58,6 +58,8 @@ export interface InjectedFault {
    * `fromMs` if the fault has no duration.
    */
   readonly toMs: number;
+  /** Whether the recovery phase injected it, for `checkMajority` or to repair a machine. */
+  readonly inRecovery: boolean;
   /** A description for messages, such as `isolate n3`. */
   readonly text: string;
 }

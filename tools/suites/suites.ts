@@ -134,7 +134,7 @@ const everything = /[^]+/g;
 const tableRows = /^\|.*/gm;
 const codeBlocks = /^```\w+\n[^]*?^```$/gm;
 /** The blocks and the inline commands that test/e2e/package/documents.ts runs. */
-const runnable = /^```(?!text|typescript)\w+\n[^]*?^```$|`npx\sdetcd\s[^`]+`/gm;
+const runnable = /^```(?!text|typescript|diff)\w+\n[^]*?^```$|`npx\sdetcd\s[^`]+`/gm;
 const firstTutorial = 'docs/tutorials/test-your-service.md';
 const protocolTutorial = 'docs/tutorials/write-a-protocol.md';
 

@@ -27,8 +27,8 @@ export interface MenuAction {
    */
   readonly form?: CallStart;
   /**
-   * If set, the entry states an intent, and `actions` holds only an example. To `elect` a member takes several
-   * steps of a live run (elect.ts). For `replicate`, the user first chooses the followers.
+   * If set, the entry states an intent, and `actions` holds only an example. To `elect` a member takes
+   * several steps of a live run (elect.ts). For `replicate`, the user first chooses the followers.
    */
   readonly intent?: 'elect' | 'replicate';
 }
@@ -196,7 +196,9 @@ function intentOf(member: number, isLeader: boolean, shape: ClusterShape): MenuA
   return { id: 'replicate', label: t`replicate only to \u2026`, group, actions, intent: 'replicate' };
 }
 
-/** Returns the faults after which a leader's entries reach only `followers`. Its heartbeats still reach all. */
+/**
+ * Returns the faults after which a leader's entries reach only `followers`. Its heartbeats still reach all.
+ */
 export function replicateOnly(
   leader: number,
   followers: readonly number[],

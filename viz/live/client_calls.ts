@@ -1,5 +1,6 @@
 /**
- * Client requests that the user sends by hand. This module opens the request form, and lists the results below the live run's control bar.
+ * Client requests that the user sends by hand. This module opens the request form, and lists the results
+ * below the live run's control bar.
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type FaultAction } from '../../sim/faults/schedule.ts';

@@ -4,7 +4,7 @@
  * and Forward, which wait for their turn, and a reload, after which the remaining commands follow.
  */
 import { handoverToPage, type LiveSnapshot, offerHandover, runOfPage } from './handover.ts';
-import type { LiveCommand } from './live_commands.ts';
+import type { LiveCommand } from './command_types.ts';
 
 interface QueueHost {
   perform(command: LiveCommand): Promise<void>;

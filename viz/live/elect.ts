@@ -6,7 +6,8 @@
  *    requests are dropped.
  * 3. The member times out. It tries again if the rejections have taught it a higher term.
  *
- * A member that is down starts first. Nothing overrides Raft's rules, so a member whose log is behind still loses.
+ * A member that is down starts first. Nothing overrides Raft's rules, so a member whose log is behind still
+ * loses.
  */
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { MemberState } from '../../sim/trace/facts/facts.ts';

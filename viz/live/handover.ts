@@ -2,7 +2,7 @@
  * Carries a live run's commands over a reload or a move in the browser's history, so that one that was still
  * waiting is not lost. The address follows the run with a delay, so a reload also gets the exact state.
  */
-import type { LiveCommand } from './live_commands.ts';
+import type { LiveCommand } from './command_types.ts';
 import type { Injection } from './live_run.ts';
 
 /** The state of a live run between two commands. */
@@ -11,7 +11,7 @@ export interface LiveSnapshot {
   readonly nowNs: number;
 }
 
-/** What one page leaves to the next. */
+/** The state that one page leaves to the next. */
 export interface Handover {
   /** The run that it is for, as `runOfPage` names it. */
   readonly run: string;

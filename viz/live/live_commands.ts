@@ -1,6 +1,5 @@
-/** The commands that a user gives a live run, and what each one does in its turn (command_queue.ts). */
+/** Carries out each command to a live run in its turn (command_queue.ts). */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
-import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { Session } from '../drawing/session.ts';
 import type { StagePosition } from '../drawing/stage_position.ts';
@@ -12,32 +11,13 @@ import { describeRefusal, refusalBetween } from '../panels/stage_reasons.ts';
 import { type StageMove, targetOfMove } from '../panels/stage_steps.ts';
 import { untilResponse } from './client_calls.ts';
 import { CommandQueue } from './command_queue.ts';
+import type { LiveCommand, UserAction } from './command_types.ts';
 import { elect } from './elect.ts';
 import type { LiveAddress } from './live_address.ts';
 import { describeEnd } from './live_bar.ts';
 import type { LiveRun } from './live_run.ts';
-import { actionsOfEntry, type MenuEntry } from './moment.ts';
+import { actionsOfEntry } from './moment.ts';
 import type { WorkStatus } from './work_status.ts';
-
-/** A change that the user makes to a run. */
-export type UserAction =
-  | {
-      readonly kind: 'act';
-      readonly actions: readonly FaultAction[];
-      /** The menu entry behind the actions. It is read again in its turn, because the menu may be older. */
-      readonly entry?: MenuEntry | undefined;
-      /** Whether the run then advances until the request has its response. */
-      readonly awaitsResponse?: boolean;
-    }
-  | { readonly kind: 'elect'; readonly member: number };
-
-/** A command is plain data, so that it survives a reload. */
-export type LiveCommand =
-  | StageMove
-  /** `atNs` is null for the moment that is shown when its turn comes. */
-  | (UserAction & { readonly atNs: number | null })
-  | { readonly kind: 'play'; readonly toNs: number; readonly stop: LiveStop }
-  | { readonly kind: 'traverse'; readonly delta: number };
 
 /** How far a step looks ahead in a run in which nothing happens. */
 const stepNsMax = 5_000_000_000;

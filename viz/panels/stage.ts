@@ -5,9 +5,9 @@
  *     heartbeats ......  a crash   silence ......  vote round trip       heartbeats ......
  *     half real time     pauses    half real time  one second each way   half real time
  *
- * A live run is simulated only up to the moment shown, so that an action there replays nothing. In a lesson, playback stops at each question, and
- * two runs may be shown side by side. The URL can set the initial time (`t`, in ns) and hide everything
- * except the stage (`embed`).
+ * A live run is simulated only up to the moment shown, so that an action there replays nothing. In a lesson,
+ * playback stops at each question, and two runs may be shown side by side. The URL can set the initial time
+ * (`t`, in ns) and hide everything except the stage (`embed`).
  */
 import type { LaneId } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';

@@ -1,7 +1,7 @@
 /** Gives the stage its keys while it is in view, wherever the focus is. */
 import type { StageMove } from './stage_steps.ts';
 
-/** What a key does on the stage. */
+/** The meaning of a key on the stage. */
 export type StageKey = StageMove | 'playback';
 
 /** A clicker sends Page Down and Page Up, or the vertical arrows. */

@@ -89,14 +89,14 @@ export class History {
     const read = { operations: entries, suspect: isOver ? undefined : this.lastChangedId };
     recorder.reads.push(read);
     if (!isOver) return [...entries];
-    return entries.map((entry) => {
-      const get = (_: object, field: string | symbol): unknown => {
-        read.suspect = entry.id;
-        return Reflect.get(entry, field);
-      };
-      const watched = new Proxy<HistoryEntry>(entry, { get });
-      this.handedOut.add(watched);
-      return watched;
+    // The entries themselves must be those of a run without a recorder, as a property may compare them.
+    return Object.defineProperty([...entries], Symbol.iterator, {
+      *value(this: HistoryEntry[]) {
+        for (const entry of this.values()) {
+          read.suspect = entry.id;
+          yield entry;
+        }
+      },
     });
   }
 

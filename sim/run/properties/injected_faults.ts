@@ -42,6 +42,7 @@ export function listInjectedFaults(
       machines: targetsOf(group).map((lane) => world.nameOf(lane)),
       fromMs: atNs / nsPerMs,
       toMs: untilNs === laterNs ? Infinity : untilNs / nsPerMs,
+      inRecovery: group.inRecovery === true,
       text: label.message,
     };
   });

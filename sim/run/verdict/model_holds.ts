@@ -2,7 +2,7 @@
  * Checks the workload's history against the scenario's `model`. The model gets every operation. It need not
  * handle two sorts of them, neither of which can change the data that the others read:
  *
- *     calls that touch no data, such as etcd's `status`    if it accepts none of that kind in its first state
+ *     calls that touch no data, such as etcd's `status`    if it neither accepts nor examines one of that kind
  *     the random requests of a ready-made workload         if the history fits only without them
  *
  * The result counts the operations that were left out.
@@ -43,7 +43,7 @@ export function checkModel(
     ({ kinds }) => kinds?.[0],
   );
   const unhandled = new Set(
-    [...withoutData.values()].filter((own) => !own.some(({ operation }) => accepts(model, operation))).flat(),
+    [...withoutData.values()].filter((own) => !own.some(({ operation }) => handles(model, operation))).flat(),
   );
   const handled = all.filter((each) => !unhandled.has(each));
   const scripted = handled.filter(({ origin }) => origin !== 'generated').map(({ operation }) => operation);
@@ -66,10 +66,22 @@ export function checkModel(
 
 const isSuccess = ({ outcome }: AnyOperation): boolean => outcome.status === 'ok';
 
-/** Whether the model accepts a successful operation in its initial state. */
-function accepts(model: HistoryModel, { input, outcome }: AnyOperation): boolean {
+/**
+ * Whether the model knows a successful call: in its initial state it accepts the call, or has read the body of
+ * the request or the response to reject it.
+ */
+function handles(model: HistoryModel, { input, outcome }: AnyOperation): boolean {
   if (outcome.status !== 'ok') return false;
-  return unlessThrown(() => model.step(model.initial, input, outcome.output) !== impossible) === true;
+  let hasReadBody = false;
+  const watched = (message: unknown): unknown =>
+    new Proxy(message as { readonly kind: string }, {
+      get(target, field) {
+        hasReadBody ||= field === target.kind;
+        return Reflect.get(target, field);
+      },
+    });
+  const step = (): unknown => model.step(model.initial, watched(input), watched(outcome.output));
+  return unlessThrown(() => step() !== impossible || hasReadBody) === true;
 }
 
 /** A model may throw on a request that it does not know. */

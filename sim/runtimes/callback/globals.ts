@@ -24,7 +24,7 @@ export interface GlobalsHost {
 const immediateMs = 0.1;
 const delayMsMax = 2 ** 31 - 1;
 
-/** What `setTimeout`, `setInterval` and `setImmediate` return. It has the methods of Node's class. */
+/** The result of `setTimeout`, `setInterval` and `setImmediate`. It has the methods of Node's class. */
 class Timeout {
   readonly #loop: GlobalsHost;
   readonly #delayMs: number;

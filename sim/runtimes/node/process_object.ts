@@ -13,7 +13,7 @@ import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 import { valuesOf } from '../flags.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
-import { NoFinalization, StrongRef } from './determinism/weak_references.ts';
+import { NoFinalization, StrongRef } from './strong_references.ts';
 import type { TaskCalls } from './tasks.ts';
 import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';

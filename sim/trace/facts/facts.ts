@@ -24,23 +24,12 @@ import { type EventSource, lastEventAt, type Moment, placeOf, positionAt, select
 import { type Election, type MachineLife, readLives, type Span } from './lives.ts';
 import { type LogRun, runsOf } from './log_shape.ts';
 import { type EntryLoss, readLosses } from './losses.ts';
+import type { MemberState } from './member_state.ts';
 import { type OperationPath, PathReader } from './paths.ts';
 import { type LogPositions, type MemberProgress, type ProgressPoint, readProgress } from './progress.ts';
 import { readRefusal, type Refusal } from './refusals.ts';
 
-/** A machine at one moment. For a machine that is no etcd member, `log` and the log positions are null. */
-export interface MemberState extends LogPositions {
-  readonly status: 'notStarted' | 'up' | 'paused' | 'down';
-  /** Null while no process exists, and until the process publishes a role. So are `term` and `leader`. */
-  readonly role: RoleName | null;
-  readonly term: number | null;
-  /** The lane of the leader that it knows of, or 0 if it knows of none. */
-  readonly leader: LaneId | null;
-  /** Its entries from index 1 to `lastIndex`, including those that a snapshot stands for. */
-  readonly log: readonly LogRun[] | null;
-  /** Whether fsync on its disk now reports success without persisting anything. */
-  readonly isDiskLying: boolean;
-}
+export type { MemberState };
 
 /** A member has `saved` a snapshot of its own state, or has `installed` one from the leader. */
 export interface SnapshotFact extends Moment {

@@ -7,7 +7,7 @@ import { type MessageTypeName, messageTypeNames } from '../../../core/raft/messa
 import type { LaneId } from '../../base/lane.ts';
 import { argument, Kind } from '../kinds.ts';
 import type { EventSource, Moment } from './events.ts';
-import type { MemberState, TraceFacts } from './facts.ts';
+import type { MemberState } from './member_state.ts';
 
 /** The reason for a refusal. `term`, `lastIndex` and the like are the refusing member's own. */
 export type RefusalReason =
@@ -47,6 +47,12 @@ const [sendTo, sendType, sendTerm, sendLogTerm, sendIndex, sendReject] = [
 /** The search for a response, or for a leader's last message, gives up after this long. */
 const searchNs = 5e9;
 
+/** The part of the reader of facts that is needed here. */
+interface MemberStates {
+  isRecorded(lane: LaneId): boolean;
+  stateAt(lane: LaneId, event: number): MemberState;
+}
+
 /** A delivered message, with its receiver's state before it. */
 interface Delivery {
   readonly trace: EventSource;
@@ -58,8 +64,10 @@ interface Delivery {
   readonly state: MemberState;
 }
 
-/** Returns the refusal of the message that `event` delivers. Null if there is none, or its reason is unknown. */
-export function readRefusal(trace: EventSource, facts: TraceFacts, event: number): Refusal | null {
+/**
+ * Returns the refusal of the message that `event` delivers. Null if there is none, or its reason is unknown.
+ */
+export function readRefusal(trace: EventSource, facts: MemberStates, event: number): Refusal | null {
   if (trace.kinds[event] !== Kind.deliver) return null;
   const [send, lane] = [trace.causes[event] as number, trace.lanes[event] as number];
   const type = send < 0 ? undefined : messageTypeNames[trace.arg(send, sendType)];

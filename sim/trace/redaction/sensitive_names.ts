@@ -15,7 +15,9 @@ export function isSensitiveName(name: string): boolean {
   return sensitiveName.test(name);
 }
 
-/** Returns the parts of a store's key or of a path, from its first sensitive name on. Empty if it has none. */
+/**
+ * Returns the parts of a store's key or of a path, from its first sensitive name on. Empty if it has none.
+ */
 export function sensitivePartsOf(path: string): string[] {
   const parts = path.split(/[/:.]/);
   const at = parts.findIndex(isSensitiveName);

@@ -27,7 +27,7 @@ export interface Command {
 
 export const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 export const fileLanguages = ['ts', 'js', 'go', 'sql'];
-export const skippedLanguages = ['typescript', 'text'];
+export const skippedLanguages = ['typescript', 'text', 'diff'];
 
 export const inClone = ['README.md', 'CONTRIBUTING.md'];
 const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map(

@@ -141,7 +141,8 @@ it('etcd reports fired failpoints and unscripted operations as data', () => {
     ),
   );
   expect(info.summary.firedFailpoints).toEqual(['raftBeforeSave']);
-  expect(info.unscriptedOperations).toEqual([1]);
+  // The injected put, and the recovery's two probes.
+  expect(info.unscriptedOperations).toEqual([1, 2, 3]);
 });
 
 it("a request's kind is its own field, not a nested one", () => {

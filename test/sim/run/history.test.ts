@@ -229,6 +229,50 @@ describe('history', { tags: 'slow' }, () => {
     expect(textOf({ nemesis: noFaults, check })).toMatch(/c2 -> \w+ put key2 = 7\./);
   });
 
+  it('gives a replay that explains a failure the same entries as the run', () => {
+    const { info } = fileOf({
+      ...isolating,
+      check({ history }) {
+        const during = history({ during: 'partition' });
+        structuredClone(during);
+        none(history().filter((each) => during.includes(each)));
+      },
+    });
+    expect(info.verdict.violations).toMatchObject([{ id: 'scenario/check' }]);
+    expect(info.explanation?.steps.length).toBeGreaterThan(0);
+  });
+
+  it("lets an invariant sort a response without misleading etcd's checker", () => {
+    const result = runOn({
+      nemesis: noFaults,
+      clients: 1,
+      *workload(client) {
+        for (const key of ['k1', 'k2']) yield* client.put(key, 'v');
+        yield* client.etcd.range({ key: bytes('k'), range_end: bytes('l') });
+      },
+      always: {
+        reversed: ({ history }) =>
+          history({ kind: 'get' }).every(
+            ({ response }) => (response?.kvs as unknown[] | undefined)?.reverse() ?? true,
+          ),
+      },
+    });
+    expect(problemsOf(result)).toEqual([]);
+  });
+
+  it('marks the faults of the recovery phase', () => {
+    let marks: boolean[] = [];
+    runOn({
+      *nemesis(nemesis) {
+        nemesis.checkMajority('etcd', 'partitioned');
+        yield* nemesis.sleep(100);
+        nemesis.isolate('n1');
+      },
+      check: ({ faults }) => void (marks = faults.map(({ inRecovery }) => inRecovery)),
+    });
+    expect(marks).toEqual([false, true]);
+  });
+
   it('gives an invariant the pending operations and the active faults', () => {
     const seen = { statuses: new Set<string>(), ends: new Set<number>() };
     const result = runOn({
@@ -402,6 +446,30 @@ describe('a model of etcd', { tags: 'slow' }, () => {
       },
     });
     expect(kinds).toEqual(new Set(['lease_grant', 'put 7', 'txn', 'get 3', 'status']));
+  });
+
+  it.each([
+    [1, []],
+    [2, ['history/linearizability']],
+  ])('decides on a compaction of revision %i that it examines', (revision, problems) => {
+    const result = runOn({
+      nemesis: noFaults,
+      clients: 1,
+      *workload(client) {
+        yield* client.put('k', 'v');
+        yield* client.etcd.compact(revision);
+      },
+      model: {
+        initial: 1,
+        step: (newest: number, input: EtcdInput) =>
+          input.kind !== 'compact'
+            ? newest + 1
+            : (input.compact.revision ?? 0) < newest
+              ? newest
+              : impossible,
+      },
+    });
+    expect(problemsOf(result)).toEqual(problems);
   });
 
   it('need not handle calls without data, or random requests, which a pass counts', () => {

@@ -1,30 +1,7 @@
 /** Makes GC unobservable: weak references never clear, and finalizers never run. */
 import util from 'node:util';
 import { replace, replaceMembers } from '../process.ts';
-
-/** Stands in for `WeakRef`. */
-export class StrongRef {
-  readonly #target: object;
-
-  constructor(target: object) {
-    this.#target = target;
-  }
-
-  deref(): object {
-    return this.#target;
-  }
-}
-
-/** Stands in for `FinalizationRegistry`. */
-export class NoFinalization {
-  register(): void {
-    // Finalizers never run.
-  }
-
-  unregister(): boolean {
-    return true;
-  }
-}
+import { NoFinalization, StrongRef } from '../strong_references.ts';
 
 /** The replacements, by the name of their global variable. */
 export const withoutGc = { WeakRef: StrongRef, FinalizationRegistry: NoFinalization };

@@ -1,5 +1,5 @@
 /**
- * What each of Node's flags and variables does in the simulator. One that changes a program's behaviour is
+ * The simulator's support for each of Node's flags and variables. One that changes a program's behaviour is
  * either applied or refused, which makes the run inconclusive. flags.test.ts compares these lists with the
  * running Node's.
  *

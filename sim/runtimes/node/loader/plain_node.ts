@@ -81,7 +81,9 @@ export function stripTypes(source: Source): Source {
   throw Object.assign(new SyntaxError(message), { code, stack });
 }
 
-/** Warns of TypeScript that needs a compiler, if not even a tsconfig.json suggests that the project has one. */
+/**
+ * Warns of TypeScript that needs a compiler, if not even a tsconfig.json suggests that the project has one.
+ */
 export function warnIfCompilerNeeded(process: NodeProcess, { filename, realPath, text }: Source): void {
   // This search only saves the loading of Node's parser.
   const mayNeedOne =

@@ -442,7 +442,8 @@ export class Statement {
 
   /**
    * Like `reset`, but only the trace shows a failure. Both APIs ignore it when an iterator is left early, and
-   * better-sqlite3 also in `get`. So a program can get the row of an `INSERT ... RETURNING` that is rolled back.
+   * better-sqlite3 also in `get`. So a program can get the row of an `INSERT ... RETURNING` that is rolled
+   * back.
    */
   abandon(): void {
     if (this.execution === null) return;

@@ -22,6 +22,7 @@ import type { HistoryEntry } from '../../../run/scenario/history_entry.ts';
 import type { OperationDetails } from '../../../run/workload/clients.ts';
 import { isOneKey, revisionOf } from '../checkers/history/etcd_history.ts';
 import { swapInput } from '../checkers/register_conversion.ts';
+import { copyData } from '../../../run/machines/datagrams.ts';
 import { type CallHistory, operationWith, type WorkloadCall } from './call_history.ts';
 
 /** The kinds of `ClientRequest` that `EtcdInput` and `EtcdOutput` have in a form of their own. */
@@ -94,13 +95,13 @@ export class WorkloadHistory {
     for (let position = operations.length; position < calls.length; position++) pending.add(position);
     for (const position of pending) {
       const { call } = calls[position] as WorkloadCall;
-      const input = operations[position]?.input ?? inputOf(call.request);
+      const input = operations[position]?.input ?? inputOf(copyOf(call.request));
       const { outcome, isText } = call;
       operations[position] = operationWith(
         call,
         input,
         outcome?.status === 'ok'
-          ? { status: 'ok', output: outputOf(input, outcome.response, isText) }
+          ? { status: 'ok', output: outputOf(input, copyOf(outcome.response), isText) }
           : { status: outcome?.status ?? 'unknown' },
       );
       if (outcome !== null) pending.delete(position);
@@ -125,6 +126,9 @@ export class WorkloadHistory {
     };
   }
 }
+
+/** A property may sort or change what it reads, and etcd's checkers read the originals. */
+const copyOf = <Message>(message: Message): Message => copyData(message) as Message;
 
 /** Bytes that are no valid UTF-8 stay as they are, so that different ones do not become equal. */
 function textOf(bytes: ByteString = emptyByteString): string {

@@ -119,9 +119,10 @@ const runAll = (print: string): string => `(function next(index) {
 
 it('a program logs in the order of the real Node', { tags: 'slow' }, async () => {
   let id = 0;
-  const bodies = (await fc.sample(fc.tuple(sourceOf('block', 6), sourceOf('block', 5)), runs(150, 2000))).map(
-    (blocks) =>
-      `spawn(#, (async () => { ${blocks[0]} })()); ${blocks[1]}`.replaceAll('#', () => String(++id)),
+  const bodies = (
+    await fc.sample(fc.tuple(sourceOf('block', 6), sourceOf('block', 5)), { numRuns: runs(150, 2000) })
+  ).map((blocks) =>
+    `spawn(#, (async () => { ${blocks[0]} })()); ${blocks[1]}`.replaceAll('#', () => String(++id)),
   );
   const { logs, violations, folder } = projectRunner({
     'programs.mjs': moduleOf(bodies),
