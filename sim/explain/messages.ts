@@ -43,10 +43,13 @@ export function messagesOf(capture: Capture, callsMax = Infinity): Action[] {
   const invokesOverTcp = new Set(overTcp.map(({ events }) => events[0]));
   const invokes = eventsOfKind(capture.trace, 'invoke').filter((invoke) => !invokesOverTcp.has(invoke));
   const operationAt = operationReaderOf(capture);
+  // The scenario's own properties cannot see the recovery phase's probes, so those explain nothing.
+  const hidesProbes = capture.info.verdict.violations.every(({ scope }) => scope === 'scenario');
   const operations: Action[] = [];
   let calls = 0;
   for (const invoke of invokes) {
     if (calls >= callsMax && !capture.recorder.sources.has(invoke)) continue;
+    if (hidesProbes && isProbe(capture.trace, invoke)) continue;
     const operation = operationAt(invoke);
     // An operation is remote if it sent a request, and otherwise local.
     const remote = remoteAction(capture, deliveries, operation);
@@ -55,6 +58,11 @@ export function messagesOf(capture: Capture, callsMax = Infinity): Action[] {
       calls++;
   }
   return [...overTcp, ...datagramActions(capture, deliveries), ...operations];
+}
+
+function isProbe(trace: Trace, invoke: number): boolean {
+  const invocation = JSON.parse(trace.text(invoke, argument('invoke', 'text'))) as Invocation | null;
+  return invocation?.isProbe === true;
 }
 
 /** Returns the lane that a `send`, `requestSend` or `responseSend` event is addressed to. */

@@ -19,14 +19,14 @@
  * Each index is built on first use, in time linear in the trace. A trace that has grown needs a new reader.
  */
 import type { Lane, LaneId } from '../../base/lane.ts';
-import { Kind, type MemberActionName, memberActionNames, type RoleName } from '../kinds.ts';
+import { Kind, type MemberActionName, memberActionNames } from '../kinds.ts';
 import { type EventSource, lastEventAt, type Moment, placeOf, positionAt, selectEvents } from './events.ts';
 import { type Election, type MachineLife, readLives, type Span } from './lives.ts';
-import { type LogRun, runsOf } from './log_shape.ts';
+import { runsOf } from './log_shape.ts';
 import { type EntryLoss, readLosses } from './losses.ts';
 import type { MemberState } from './member_state.ts';
 import { type OperationPath, PathReader } from './paths.ts';
-import { type LogPositions, type MemberProgress, type ProgressPoint, readProgress } from './progress.ts';
+import { type MemberProgress, type ProgressPoint, readProgress } from './progress.ts';
 import { readRefusal, type Refusal } from './refusals.ts';
 
 export type { MemberState };

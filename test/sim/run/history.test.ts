@@ -134,6 +134,12 @@ describe("detcd's probes", { tags: 'slow' }, () => {
   });
 });
 
+it("the steps of a scenario's own property show no probe", { tags: 'slow' }, () => {
+  const { info } = fileOf({ nemesis: noFaults, check: () => false });
+  expect(info.explanation?.steps).toBeDefined();
+  expect(JSON.stringify(info.explanation?.steps)).not.toMatch(/\bget /);
+});
+
 describe('a test of a refusal', { tags: 'slow' }, () => {
   const exemptsPuts: OnEtcd = { operationKind: (_, kind) => (kind === 'put' ? null : kind) };
   const locked: OnEtcd = {
