@@ -1,6 +1,6 @@
 /** Classifies the errors that JavaScript code throws, and describes a workload's failed assertion. */
 import type { LaneId } from '../../base/lane.ts';
-import { verbatim } from '../../base/message.ts';
+import { type StructuredMessage, verbatim } from '../../base/message.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { Kind } from '../../trace/kinds.ts';
 import { withoutColours } from '../../trace/log_formats.ts';
@@ -34,6 +34,11 @@ export function assertionOf(error: Pick<Error, 'name' | 'message'>): string[] | 
   return [...lines, '+ actual - expected', `+ ${dataText(actual)}`, `- ${dataText(expected)}`];
 }
 
+/** Returns the further lines of an error's message, such as a diff, as a violation's details. */
+export function detailsOf(lines: readonly string[]): StructuredMessage[] {
+  return (lines.length > diffLinesMax ? [...lines.slice(0, diffLinesMax), '...'] : lines).map(verbatim);
+}
+
 /** Returns the trace events of a client's last two responses. */
 export function lastResponsesOf({ trace }: World, lane: LaneId): number[] {
   const evidence: number[] = [];
@@ -59,7 +64,7 @@ export function reportAssertion(
     ),
     {
       ...locate(stack),
-      details: (diff.length > diffLinesMax ? [...diff.slice(0, diffLinesMax), '...'] : diff).map(verbatim),
+      details: detailsOf(diff),
       evidence: lastResponsesOf(world, lane),
     },
   );

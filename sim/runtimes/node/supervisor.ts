@@ -1,7 +1,8 @@
 /** Starts and stops a user's Node program, and reports its failures. */
 import { formatUserFrames, framesOf, locate } from '../../run/world/location.ts';
 import type { Process, ProcessHost, Runtime } from '../../run/machines/process.ts';
-import { reportAssertion } from '../../run/machines/thrown.ts';
+import { detailsOf, reportAssertion } from '../../run/machines/thrown.ts';
+import { withoutColours } from '../../trace/log_formats.ts';
 import { checkExit, notePrintedError, type ProgramFailure } from '../../run/verdict/nothing_crashes.ts';
 import type { World } from '../../run/world/world.ts';
 import { Supervision } from '../supervision.ts';
@@ -100,15 +101,23 @@ function logUncaught({ world }: ProcessHost, thrown: ThrownError, print: (text: 
   const event = world.trace.length;
   // This comes first, because `print` does not return if the line triggers a fault that ends the process.
   world.recorder?.crashLines.add(event);
-  print(`Uncaught ${thrown.stack ?? thrown.message}`);
+  print(`Uncaught ${withWholeMessage(thrown)}`);
   // A child's stderr may be a pipe, and then nothing was logged.
   if (world.trace.length === event) world.recorder?.crashLines.delete(event);
+}
+
+/** Returns an error's stack with the lines of its message that `framesAfterMessage` has removed. */
+function withWholeMessage({ message, stack }: ThrownError): string {
+  if (!stack) return message;
+  const [first = '', ...more] = message.split('\n');
+  const [head = '', ...frames] = stack.split('\n');
+  return head.endsWith(first) ? [head, ...more, ...frames].join('\n') : stack;
 }
 
 /** Describes an error of `host`, which is the supervised process unless the program has started it. */
 export function describeError(host: ProcessHost, thrown: ThrownError): ProgramFailure {
   const { name, isBug, escape, emitted } = thrown;
-  const text = thrown.message.split('\n')[0] ?? '';
+  const [text = '', ...more] = thrown.message.split('\n');
   const stack = formatUserFrames(thrown.stack).slice(0, linesShown);
   const details = describeEscape(thrown);
   if (host.root !== host)
@@ -117,6 +126,7 @@ export function describeError(host: ProcessHost, thrown: ThrownError): ProgramFa
         process: host.processName ?? '',
       }),
     );
+  details.unshift(...detailsOf(more.map(withoutColours).filter((line) => line.trim() !== '')));
   details.push(...stack.map(verbatim));
   // An operation catches only the errors of the promise that it awaits.
   if (escape === 'workload' && emitted === undefined && !isBug)

@@ -231,3 +231,13 @@ it('reports a failed assertion of a workload with its diff', () => {
   ]);
   expect(violations[0]?.details.map(({ message }) => message)).toContain('-   price: 2');
 });
+
+it('reports and logs every line of an uncaught error', { tags: 'slow' }, () => {
+  const { violations, lines } = simulated(
+    { 'app.js': `setTimeout(() => require('assert/strict').equal(3, 2), 100);` },
+    { durationMs: 500 },
+  );
+  expect(violations).toMatchObject([{ ...crash, location: { line: 1 } }]);
+  expect(violations[0]?.details[0]?.message).toBe('3 !== 2');
+  expect(lines.join('\n')).toMatch(/strictly equal:\s+3 !== 2\s+at /);
+});
