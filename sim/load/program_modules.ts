@@ -5,6 +5,7 @@
  *
  * These functions run during a turn, in which `Promise` and the other globals are the program's.
  */
+import { AsyncLocalStorage as NodeStorage } from 'node:async_hooks';
 import { isBuiltin } from 'node:module';
 import { currentLoop } from '../runtimes/callback/event_loop.ts';
 import { fillRandom, randomInteger, randomUuid } from '../runtimes/standard_globals.ts';
@@ -146,8 +147,16 @@ function randomFunctions(real: Module): Module {
   };
 }
 
+class AsyncLocalStorage extends NodeStorage<unknown> {
+  constructor(...args: ConstructorParameters<typeof NodeStorage>) {
+    super(...args);
+    currentLoop()?.context.add(this);
+  }
+}
+
 /** By module: the exports that differ from Node's. */
 const replacements: Readonly<Record<string, (real: Module) => Module>> = {
+  async_hooks: () => ({ AsyncLocalStorage }),
   crypto: randomFunctions,
   events: () => ({ once }),
   util: () => ({

@@ -34,6 +34,7 @@ const alsoReplaced: Functions = [
   ['globalThis', 'clearImmediate'],
   ['AbortSignal', 'timeout'],
   ['Array', 'fromAsync'],
+  ['process', 'exit'],
   ['process', 'nextTick'],
   ['process', 'uptime'],
   ['process.hrtime', 'bigint'],

@@ -20,13 +20,7 @@ import {
 } from '../../base/input.ts';
 import { nearName } from '../../base/near_name.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
-import {
-  type Process,
-  ProcessEnded,
-  type ProcessHost,
-  refused,
-  type Runtime,
-} from '../../run/machines/process.ts';
+import { type Process, type ProcessHost, refused, type Runtime } from '../../run/machines/process.ts';
 import type { NodeStatus } from '../../run/machines/status.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
@@ -285,8 +279,7 @@ function callbackRuntime<Running extends Program>(
           host.checkRunning();
           if (!Number.isInteger(code) || code < 0 || code > 255)
             throw new ProgramError(`exit: expected a code from 0 to 255, got ${String(code)}`);
-          host.exit(code);
-          throw new ProcessEnded('the process has exited');
+          return loop.exit(code);
         },
       };
       const process = new CallbackProcess<Running>(host, loop, group, () => status);

@@ -12,12 +12,13 @@
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { UsageError } from '../../base/usage_error.ts';
-import type { ProcessHost } from '../../run/machines/process.ts';
+import { ProcessEnded, type ProcessHost } from '../../run/machines/process.ts';
 import { readJavaScriptStack } from '../../run/machines/spin.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { activeGlobals, isInRun, type ProcessGlobals, switchGlobals } from '../../world/guard.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { asyncHelpersKey } from '../standard_globals.ts';
+import { AsyncContext } from './async_context.ts';
 import { installAsyncHelpers } from './async_functions.ts';
 import { type GlobalsHost, globalsOf } from './globals.ts';
 import { createPromise } from './promise.ts';
@@ -47,7 +48,8 @@ function usageError([first]: readonly SourceLine[], problem: string): UsageError
 }
 
 const promises = createPromise({
-  enqueue: (job) => loopForJob()?.queueMicrotask(job),
+  enqueue: (job) => loopForJob()?.enqueue(job),
+  bindContext: (job) => currentLoop()?.context.bind(job) ?? job,
   checkRejection: (check) => loopForJob()?.checkRejection(check),
 });
 const fromAsync = installAsyncHelpers(promises, asyncHelpersKey);
@@ -61,6 +63,7 @@ const useNode = 'or run it with node() instead of callback()';
 export class EventLoop implements ProcessGlobals, GlobalsHost {
   readonly Promise = ProgramPromise;
   readonly host: ProcessHost;
+  readonly context = new AsyncContext();
   /** When the process started, on its machine's monotonic clock. */
   readonly startedNs: number;
   private readonly storms: StormGuard;
@@ -91,8 +94,10 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
     const outer = switchGlobals(this);
     try {
       work();
+      this.context.leave();
       this.drain();
     } catch (error) {
+      this.context.leave();
       throw this.refusal ?? error;
     } finally {
       switchGlobals(outer);
@@ -113,14 +118,20 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
       if (this.refusal !== undefined) throw this.refusal;
       this.host.checkRunning();
       job();
+      this.context.leave();
     }
   }
 
   nextTick(job: Job): void {
-    this.ticks.push(job);
+    this.ticks.push(this.context.bind(job));
   }
 
   queueMicrotask(job: Job): void {
+    this.enqueue(this.context.bind(job));
+  }
+
+  /** Adds a microtask that has its context already. */
+  enqueue(job: Job): void {
     this.microtasks.push(job);
   }
 
@@ -133,7 +144,14 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
     host.checkRunning();
     host.noteTimeout(delayMs * nsPerMs);
     this.storms.onTimer();
-    host.setTimer(delayMs * nsPerMs, () => this.run(fire));
+    const job = this.context.bind(fire);
+    host.setTimer(delayMs * nsPerMs, () => this.run(job));
+  }
+
+  exit(code: number): never {
+    this.host.checkRunning();
+    this.host.exit(code);
+    throw new ProcessEnded('the process has exited');
   }
 
   /** Ends the run at the end of this turn, because the program has called `api`. Returns the error. */

@@ -94,11 +94,12 @@ export function filesOf(host: ProcessHost, loop: EventLoop): Files {
     // Wait for both the file sync and the directory sync, which may complete in either order.
     let failed: string | null = null;
     let left = 2;
+    const finish = loop.context.bind(then);
     const done: Callback = (error) => {
       failed ??= error;
       if (--left > 0) return;
       host.boundary('synced', path);
-      loop.run(() => then(failed));
+      loop.run(() => finish(failed));
     };
     disk.sync(path, host.token(done));
     disk.syncDirectory('', host.token(done));

@@ -16,6 +16,7 @@ export interface GlobalsHost {
   /** Calls `fire` in a turn of its own. */
   startTimer(delayMs: number, fire: () => unknown): void;
   refuse(api: string): Error;
+  exit(code: number): never;
 }
 
 /**
@@ -163,6 +164,7 @@ export function globalsOf(loop: GlobalsHost): ProcessGlobals['functions'] {
     'Math.random': () => randomFraction(loop.random),
     'crypto.randomUUID': () => randomUuid(loop.random),
     'crypto.getRandomValues': (target: ArrayBufferView) => fillRandom(loop.random, target),
+    'process.exit': (code: unknown) => loop.exit(Number(code ?? 0) & 255),
     fetch: () => {
       throw loop.refuse('fetch');
     },

@@ -9,6 +9,8 @@
 export interface JobQueue {
   /** Adds a microtask. */
   readonly enqueue: (job: () => void) => void;
+  /** Returns a job that runs in the current async context. Default: the job itself. */
+  readonly bindContext?: (job: () => void) => () => void;
   /** Calls `check` once no microtask is left. It throws if a rejection is still unhandled. */
   readonly checkRejection: (check: () => void) => void;
 }
@@ -23,7 +25,7 @@ export interface Promises {
 }
 
 /** Creates the class. */
-export function createPromise({ enqueue, checkRejection }: JobQueue): Promises {
+export function createPromise({ enqueue, bindContext = (job) => job, checkRejection }: JobQueue): Promises {
   type Executor = (resolve: Reaction, reject: Reaction) => void;
   type Class = new (executor: Executor) => Promise;
 
@@ -36,7 +38,7 @@ export function createPromise({ enqueue, checkRejection }: JobQueue): Promises {
     private waiting: (() => void)[] | undefined;
 
     subscribe(onValue: Reaction, onError: Reaction): void {
-      const job = (): void => (this.status === 'fulfilled' ? onValue : onError)(this.result);
+      const job = bindContext(() => (this.status === 'fulfilled' ? onValue : onError)(this.result));
       this.isHandled = true;
       if (this.status !== 'pending') enqueue(job);
       else if (this.waiting === undefined) this.waiting = [job];
@@ -72,7 +74,9 @@ export function createPromise({ enqueue, checkRejection }: JobQueue): Promises {
         return this.reject(error);
       }
       if (typeof then !== 'function') return this.settle('fulfilled', value);
-      enqueue(() => this.resolveBy((resolve, reject) => Reflect.apply(then, value, [resolve, reject])));
+      enqueue(
+        bindContext(() => this.resolveBy((resolve, reject) => Reflect.apply(then, value, [resolve, reject]))),
+      );
     }
 
     reject(reason: unknown): void {
@@ -250,7 +254,7 @@ export function createPromise({ enqueue, checkRejection }: JobQueue): Promises {
     Promise: Promise as unknown as PromiseConstructor,
     awaitValue(value, onValue, onError) {
       if (isObject(value)) stateOf(toPromise(Promise, value))?.subscribe(onValue, onError);
-      else enqueue(() => onValue(value));
+      else enqueue(bindContext(() => onValue(value)));
     },
   };
 }

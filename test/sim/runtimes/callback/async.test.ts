@@ -13,6 +13,7 @@ import { withoutBaseline } from '../../run/support.ts';
 import { projectRunner } from './from_file.ts';
 
 const main = `import { callback, openRecordLog } from 'detcd';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes, randomInt } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import fs, { readFileSync } from 'node:fs';
@@ -59,6 +60,22 @@ const programs = {
     results.push(await sleep(50, 0, { signal: AbortSignal.timeout(5) }).catch(({ cause }) => cause.name));
     log([...results, Math.round(nowMs() - startMs)].join());
     log([randomBytes(4).toString('hex'), randomInt(1e9)].join());
+    return {};
+  },
+  async context({ log, disk }) {
+    const [storage, gate] = [new AsyncLocalStorage(), Promise.withResolvers()];
+    const waits = [() => gate.promise, () => null, () => sleep(1), () => disk.sync('a')];
+    const starts = [queueMicrotask, process.nextTick, setImmediate, (then) => disk.sync('a', then)];
+    disk.write('a', 'b');
+    const tasks = ['x', 'y'].map((store) => storage.run(store, async () => {
+      let seen = '';
+      for (const wait of waits) { await wait(); seen += storage.getStore(); }
+      const snapshot = AsyncLocalStorage.snapshot();
+      for (const start of starts) seen += await new Promise((done) => start(() => done(storage.getStore())));
+      return seen + snapshot(() => storage.getStore());
+    }));
+    storage.run('opener', gate.resolve);
+    log([...await Promise.all(tasks), typeof storage.getStore()].join());
     return {};
   },
   kinds({ log }) {
@@ -145,6 +162,7 @@ it('a program from a file runs its promises, and those of its packages', { tags:
   // The counter is 1 again after the restart.
   expect.soft(logsOf('packages')).toEqual(Array(2).fill('1,legacy,global,true,{}'));
   expect.soft(logsOf('kinds')).toEqual([`${'AsyncFunction,'.repeat(4)}AsyncGeneratorFunction,Functiontrue`]);
+  expect.soft(logsOf('context')).toEqual(['xxxxxxxxx,yyyyyyyyy,undefined']);
   expect.soft(logsOf('handledLater')).toEqual([]);
   run('exit');
   expect.soft(globalThis).not.toHaveProperty('ranAfterExit');
@@ -195,6 +213,17 @@ describe('a program that is passed as an object', () => {
       return {};
     });
     expect(fired.join()).toBe('tick 0,then 0,immediate 0,negative 1,interval 12,interval 24,refreshed 35');
+  });
+
+  it('ends only its own process with process.exit', () => {
+    const steps: string[] = [];
+    run(() => {
+      steps.push('boot');
+      setTimeout(() => steps.push('timer'), 20);
+      setTimeout(() => process.exit(0), 10);
+      return {};
+    });
+    expect(steps).toEqual(['boot']);
   });
 
   it("has the machine's clocks, and random values that depend only on the seed", () => {
