@@ -300,7 +300,7 @@ export const twoHolders: GoalView = {
     });
     const title =
       sinceNs !== undefined
-        ? t`${first} and ${second} overlap: ${seconds(sinceNs)} to ${seconds(atNs)}`
+        ? t`${first} and ${second} overlap since ${seconds(sinceNs)}`
         : first === undefined
           ? t`no client holds the lock`
           : t`${first} holds the lock`;

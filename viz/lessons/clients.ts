@@ -255,13 +255,17 @@ export const leaseExpiry: Lesson = {
       text: 'c2 creates the key, in a transaction that requires its absence. c1 still runs.',
       question: {
         prompt: 'How long may c1 trust its lock?',
-        choices: ['Until told otherwise', 'One TTL from sending a renewal', 'Until it releases the lock'],
+        choices: [
+          'Until told otherwise',
+          'One TTL from sending a successful renewal',
+          'Until it releases the lock',
+        ],
         right: 1,
       },
       reveal: itsReturn,
       outcome: 'c2 holds the lock, with a lease',
       answer:
-        'c2 now holds the lock. The key’s revision is a *fencing token*: it grows with each holder, so a store can reject late writes from c1.',
+        'Unanswered renewals do not count. The key’s revision is a *fencing token*: it grows with each holder, so a store can reject late writes from c1.',
       assert: {
         claim: 'The transaction of c2 found no key and created it, and c1’s last renewal got no response.',
         holds: ({ run, shown }) => {

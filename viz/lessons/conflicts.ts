@@ -154,7 +154,7 @@ export const logConflict: Lesson = {
       reveal: event('append', (run, at) => arg(run, at, 'append', 'term') > secondTerm(run)),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} has the leader’s entries`,
       answer: ({ run, shown }) =>
-        t`The leader lowers nextIndex to ${contestedIndex(run)}, and ${laneNameAt(run, shown)} replaces its entries from there. The paper goes back one entry per rejection. etcd uses the follower’s hint to skip several.`,
+        t`The leader lowers nextIndex to ${contestedIndex(run)}, and ${laneNameAt(run, shown)} replaces its entries from there. Basic Raft goes back one entry per rejection. etcd uses the follower’s hint to skip several.`,
       assert: {
         claim: 'No member has the old leader’s uncommitted entries any more.',
         holds: ({ run, shown }) =>
@@ -192,7 +192,7 @@ export const figure8: Lesson = {
       when: injected('partition'),
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`Links marked “partly blocked” drop appends. So entry ${contestedIndex(run)} from ${nameOf(run, firstLeaderAt(run, at))} will reach only one follower.`,
+        t`Links with red bars drop appends. So entry ${contestedIndex(run)} from ${nameOf(run, firstLeaderAt(run, at))} will reach only one follower.`,
       question: {
         prompt: 'Will that commit it?',
         choices: ['Yes: the leader has it', 'No: that takes three', 'Yes, once both sync it'],

@@ -519,7 +519,7 @@ const log: Lesson = {
       reveal: injected('restart'),
       outcome: 'x = 3 is not committed',
       answer:
-        'An entry counts only once a majority has it: then it is *committed*. This one stays dashed, x stays 2, and c1 waits.',
+        'A leader’s own entry counts once a majority has it: then it is *committed*. This one stays dashed, x stays 2, and c1 waits.',
       assert: {
         claim: 'The leader has three entries, of which two are committed. Every copy is still 2.',
         holds: ({ run, at, shown }) => {

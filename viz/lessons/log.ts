@@ -98,7 +98,7 @@ export const replication: Lesson = {
       reveal: thereafter(leaderCommits, applies),
       outcome: 'The entry is committed',
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} records each follower’s last entry as *matchIndex*. With itself it counts a majority, so it commits and applies the entry.`,
+        t`${laneNameAt(run, shown)} records each follower’s last acknowledged entry as *matchIndex*. With itself it counts a majority, so it commits and applies the entry.`,
       assert: {
         claim: 'One acknowledgement was enough.',
         holds: ({ run, at, shown }) =>

@@ -157,7 +157,7 @@ export const writeAheadLog = playedInside(walPlan, {
       reveal: event('recovered'),
       outcome: 'The torn record is cut off',
       answer:
-        'Its *checksum* (crc) is wrong, and a zeroed sector in the last file shows that it was never synced. So n1 cuts it off. Other damage, like a flipped bit, stops n1.',
+        'Its *checksum* (crc) is wrong. It is in the last file and has a zeroed sector, so n1 assumes it was never synced. Other damage, like a flipped bit, stops n1.',
       assert: {
         claim: 'The member shortened its WAL, and recovered 11 entries.',
         holds: (scene) =>

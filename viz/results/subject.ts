@@ -8,6 +8,12 @@ import { describeService, noteList } from '../panels/verdict_notes.ts';
 import { openRun, runAt, runName, type TalliedSubject, wayToOpen } from './open_run.ts';
 import { folded, section, shareOfRuns, statusLabels, table, withArrowKeys } from './parts.ts';
 
+/** Names what a run's button does. A saved page cannot repeat a run, and shows its command instead. */
+function actionLabel(subject: TalliedSubject, index: RunIndex): string {
+  const name = runName(runAt(subject, index));
+  return wayToOpen(subject, index) === null ? t`Show the command of ${name}` : t`Open ${name}`;
+}
+
 function runButton(subject: TalliedSubject, index: RunIndex, kind: string, ...content: Child[]): HTMLElement {
   const title = runName(runAt(subject, index));
   return h('button', { class: kind, title, onclick: () => void openRun(subject, index) }, ...content);
@@ -21,9 +27,7 @@ export function figuresOf(subject: TalliedSubject): HTMLElement {
     { class: 'figures' },
     [...describeService(service), t`${faults} faults in ${runs} runs.`].join(' '),
     ' ',
-    outageRun === undefined || wayToOpen(subject, outageRun) === null
-      ? null
-      : runButton(subject, outageRun, 'chip', t`Open ${runName(runAt(subject, outageRun))}`),
+    outageRun === undefined ? null : runButton(subject, outageRun, 'chip', actionLabel(subject, outageRun)),
   );
 }
 

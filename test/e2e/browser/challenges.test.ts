@@ -78,7 +78,7 @@ describePage('a challenge', (stage) => {
       await page.setViewportSize({ width, height });
       const { problems, texts } = await measureLabels(page);
       expect(problems).toEqual([]);
-      expect(texts).toContainEqual(expect.stringMatching(/^c1 and c2 overlap: [\d.]+ s to [\d.]+ s$/));
+      expect(texts).toContainEqual(expect.stringMatching(/^c1 and c2 overlap since [\d.]+ s$/));
       expect(await page.locator('.run').innerText()).not.toMatch(/returned|[{}]|lock\/|not checked/);
     }
     expect([...(await axeViolations(page)), ...errors]).toEqual([]);

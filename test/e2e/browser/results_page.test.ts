@@ -52,6 +52,7 @@ describePage('the results page', (stage) => {
       expect(await page.locator('h3').textContent()).toContain('</script><img src=x>');
       expect(await page.locator('.subjects b').allTextContents()).toEqual(['breaks', 'holds']);
       await page.locator('.subjects summary').last().click();
+      expect(await page.locator('.figures button').textContent()).toMatch(/command|命令/);
       await page.locator('.figures button').click();
       expect(await page.locator('dialog pre').textContent()).toMatch(/^DETCD_SEED=\d node --test/);
       await page.keyboard.press('Escape');

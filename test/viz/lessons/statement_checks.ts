@@ -250,7 +250,7 @@ const log: StatementChecks[] = [
       w.before('c1 invoke', /^put x = 3 /),
       w.is(w.at, `${w.leader()} append`),
     ],
-    'An entry counts only once a majority has it: then it is *committed*.': general,
+    'A leader’s own entry counts once a majority has it: then it is *committed*.': general,
     'This one stays dashed, x stays 2, and c1 waits.': (w) => [
       !w.during('commit'),
       w.holding(2, w.shown).length === 3,
@@ -499,7 +499,7 @@ const replication: StatementChecks[] = [
       w.last(`${w.leader()} syncDone`, /\.wal$/) > w.last(`${w.leader()} append`),
       w.all('deliver MsgAppResp', undefined, w.last(`${w.leader()} append`), w.at).length === 1,
     ],
-    '{} records each follower’s last entry as *matchIndex*.': (w, it) => [
+    '{} records each follower’s last acknowledged entry as *matchIndex*.': (w, it) => [
       w.is(w.at, `${it} deliver MsgAppResp`),
       w.arg(arriving(w), 'index') === w.top(it).index,
     ],
@@ -690,7 +690,7 @@ const logConflict: StatementChecks[] = [
       w.during(`send MsgApp to=${it} index=${number(index) - 1}`),
       w.having(strayEntry(w), w.shown).length === 0,
     ],
-    'The paper goes back one entry per rejection.': general,
+    'Basic Raft goes back one entry per rejection.': general,
     'etcd uses the follower’s hint to skip several.': (w) => [
       w.during('send MsgApp') === 1,
       w.arg(arriving(w), 'index') > strayEntry(w).index,
@@ -706,7 +706,7 @@ const firstTwo = (w: RunQuery): string => w.cutOff(w.next('fault', /"partition"(
 
 const figure8: StatementChecks[] = [
   {
-    'Links marked “partly blocked” drop appends.': (w) => w.is(w.at, 'fault', /"only":\["MsgApp"\]/),
+    'Links with red bars drop appends.': (w) => w.is(w.at, 'fault', /"only":\["MsgApp"\]/),
     'So entry {} from {} will reach only one follower.': (w, index, it) => [
       oldEntry(w).index === number(index),
       w.leader() === it,
@@ -1025,7 +1025,8 @@ const lease: StatementChecks[] = [
       !w.before('c1 crash'),
       w.last('c1 responseDeliver') < w.last('fault', partition),
     ],
-    'c2 now holds the lock.': (w) => w.view(w.leader(), w.shown).data?.values['lock'] === 'c2',
+    // c1 still sends renewals, and the lock is no longer its own.
+    'Unanswered renewals do not count.': (w) => w.view(w.leader(), w.shown).data?.values['lock'] === 'c2',
     'The key’s revision is a *fencing token*: it grows with each holder, so a store can reject late writes from c1.':
       (w) => w.arg(w.shown, 'revision') > w.arg(w.last('c1 return ok', /^txn/), 'revision'),
   },

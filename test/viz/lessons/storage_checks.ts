@@ -117,15 +117,13 @@ export const wal: StatementChecks[] = [
     ],
     'Some of its sectors on the disk are still zero: the record is *torn*.': (w) =>
       new Set(step(w, 'crash').state.wal.torn?.sectors).size === 2,
-    'Its *checksum* (crc) is wrong, and a zeroed sector in the last file shows that it was never synced.': (
-      w,
-    ) => {
+    'Its *checksum* (crc) is wrong.': (w) => {
       const { change } = step(w, 'readWal');
       const { stored: kept, computed } =
         (change.kind === 'readWal' ? change.cutOff?.checksums : undefined) ?? {};
       return [kept !== computed, lastEntry(step(w, 'readWal')) === '11: put x = owl'];
     },
-    'So n1 cuts it off.': (w) => [
+    'It is in the last file and has a zeroed sector, so n1 assumes it was never synced.': (w) => [
       w.run.info.verdict.passed,
       w.all('c1 invoke unknown', /^put y = pig/).length,
     ],
