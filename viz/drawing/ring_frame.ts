@@ -4,6 +4,7 @@
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { roleNames } from '../../sim/trace/kinds.ts';
+import { isDiskStalled } from '../model/disk.ts';
 import { isEtcdMember } from '../model/lanes.ts';
 import { Role } from '../model/members.ts';
 import { Group } from '../model/messages.ts';
@@ -177,19 +178,13 @@ export function machineState(
   const role =
     span?.role === Role.none || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
   const away = (gap?.isClean === true ? 'stopped' : gap?.kind) ?? (span === undefined ? 'off' : undefined);
-  const lastStall = model.info.faultSchedule.findLast(
-    (each) =>
-      (each.kind === 'diskStall' || each.kind === 'diskRelease') &&
-      each.member === lane.id &&
-      each.atNs <= atNs,
-  );
   return {
     lane,
     state: away ?? role ?? '',
     term: plain === null || plain === 'terms' ? (span?.term ?? 0) : 0,
     isAway: away !== undefined,
     isDiskLying,
-    isDiskStalled: lastStall?.kind === 'diskStall',
+    isDiskStalled: isDiskStalled(model.info.faultSchedule, lane.id, atNs),
     view: model.machines.length > detailedMax ? {} : viewAt(model, lane, atNs),
   };
 }

@@ -12,6 +12,7 @@ import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import { translatable, t, translated, translatedMessage } from '../model/text.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { MenuTarget as FaultTarget } from '../../sim/faults/fault.ts';
+import { isDiskStalled } from '../model/disk.ts';
 import { hasEtcdClients, isEtcdMember } from '../model/lanes.ts';
 
 /** A context menu entry. Choosing it injects its `actions` (faults or client requests) together, in order. */
@@ -115,7 +116,10 @@ export function actsOn(target: Target, shape: ClusterShape, facts = atStart): re
   const acts = allActsOn(target, shape, facts)
     .filter(({ actions }) => isEtcd || actions.every((action) => builtInFaults.isGeneric(action)))
     .map((act) => ({ ...act, actions: [...act.actions, ...linkResets(act, facts)] }));
-  if (target.kind === 'member') return commonFirst(acts, commonIds[target.life]);
+  if (target.kind === 'member') {
+    const repairs = isDiskStalled(facts.faults, target.member) ? ['release'] : [];
+    return commonFirst(acts, [...commonIds[target.life], ...repairs]);
+  }
   return target.kind === 'client' ? commonFirst(acts, commonIds.client) : acts;
 }
 

@@ -92,6 +92,9 @@ interface CallResult {
   readonly state: 'open' | 'ok' | 'failed';
 }
 
+/** The requests whose result names its revision. That of a read would be mistaken for the key's revision. */
+const writeKinds: ReadonlySet<string> = new Set(['put', 'delete']);
+
 const returnRevision = argument('return', 'revision');
 const watchNumber = argument('watched', 'watch');
 const watchCount = argument('watched', 'count');
@@ -139,7 +142,7 @@ function resultOf(model: RunModel, event: number, action: CallAction, events: nu
   const isMissing = isSuccessfulGet(operation) && (operation.response['value'] ?? null) === null;
   const outcome = isMissing ? t`no such key` : translated(operation.result);
   const result =
-    status === 0 && revision > 0
+    status === 0 && revision > 0 && writeKinds.has(action.request.kind)
       ? t`${outcome}, revision ${revision}, after ${took}`
       : t`${outcome}, after ${took}`;
   return { event: returnEvent, description, result, state: status === 0 ? 'ok' : 'failed' };

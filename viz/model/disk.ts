@@ -5,6 +5,7 @@
  *     |<---------- one span, covering the first two writes ----------->|
  *                                            |<--- waits for the next sync
  */
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { byLane, eventsOf, type TraceView } from './trace.ts';
 
@@ -155,4 +156,15 @@ export function diskWork(trace: TraceView, endOfRunNs: number): ReadonlyMap<numb
     else disk.cutOff(timesNs[event] as number);
   }
   return new Map([...disks].map(([lane, disk]) => [lane, disk.close(endOfRunNs)]));
+}
+
+/** Whether the faults up to `atNs` leave a machine's disk stalled. */
+export function isDiskStalled(faults: readonly ScheduledFault[], machine: number, atNs = Infinity): boolean {
+  const last = faults.findLast(
+    (each) =>
+      (each.kind === 'diskStall' || each.kind === 'diskRelease') &&
+      each.member === machine &&
+      each.atNs <= atNs,
+  );
+  return last?.kind === 'diskStall';
 }

@@ -266,7 +266,7 @@ describePage('a lecture with a live cluster', (stage) => {
     expect(errors).toEqual([]);
   });
 
-  it('ends a lie, fits the whole menu on the screen, and changes the cluster’s size', async () => {
+  it('ends a lie and a stall, fits the whole menu on the screen, and changes the cluster’s size', async () => {
     const { page, errors } = await open('#live=on');
     const leader = await nameOf(page, 'leader');
     const follower = leader === 'n1' ? 'n2' : 'n1';
@@ -283,6 +283,10 @@ describePage('a lecture with a live cluster', (stage) => {
     await actOn(page, follower, 'end the lie');
     await settled(page);
     expect(await machine(page, 'fsync lies').count()).toBe(0);
+    await actOn(page, follower, /^more/, /^stall/);
+    await machine(page, 'disk stalled').waitFor();
+    await actOn(page, follower, 'end the stall');
+    await machine(page, 'disk stalled').waitFor({ state: 'detached' });
     await page.getByLabel('Members', { exact: true }).selectOption('5');
     await machine(page, 'n5').waitFor();
     expect([param(page, 'acts'), errors]).toEqual([null, []]);

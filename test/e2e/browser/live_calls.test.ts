@@ -46,7 +46,7 @@ describePage('an empty cluster', (stage) => {
       await page.keyboard.press('Tab');
       await page.keyboard.type('Rome');
       await page.keyboard.press('Enter');
-      await waitForResult(page, /^c1: put city = Rome *done, after [\d.]+ ms$/);
+      await waitForResult(page, /^c1: put city = Rome *done, revision 2, after [\d.]+ ms$/);
       const first = (await leaderLabel(page).locator('.lane-name').textContent()) ?? '';
       await leaderLabel(page).click({ button: 'right' });
       await page.getByRole('menuitem', { name: 'crash: power loss' }).click();
@@ -94,9 +94,9 @@ describePage('an empty cluster', (stage) => {
     await send('watch', { key: 'a' });
     await waitForResult(page, /^c1: watch a *no events received yet$/);
     await send('put');
-    await waitForResult(page, /^c1: put a = 1 *done, after/);
+    await waitForResult(page, /^c1: put a = 1 *done, revision 2, after/);
     await send('put', { 'put-lease': '7' });
-    await waitForResult(page, /^c1: put a = 1 with lease 7 *done, after/);
+    await waitForResult(page, /^c1: put a = 1 with lease 7 *done, revision 3, after/);
     await page
       .locator('.call-result', { hasText: /watch a *2 events, the last: put a = 1 at revision 3/ })
       .waitFor();
@@ -112,7 +112,7 @@ describePage('an empty cluster', (stage) => {
     await page.getByRole('menuitem', { name: 'get a key \u2026' }).click();
     expect(await page.locator('#call-via').inputValue()).toBe('1');
     await page.keyboard.press('Enter');
-    await waitForResult(page, /^c1: get a at n1 *= \(none\), after/);
+    await waitForResult(page, /^c1: get a at n1 *no such key, after/);
     // The form itself rejects an empty key.
     await page.keyboard.press('p');
     await page.fill('#call-key', '');
