@@ -82,6 +82,7 @@ export type { RestartPolicy } from '../run/machines/process_machine.ts';
 export type { OperationFacts } from '../run/scenario/history_entry.ts';
 export type { OperationPhase } from '../trace/availability.ts';
 export type { KeyRequestKind } from '../services/etcd/clients/workload_history.ts';
+export type { Expected } from '../checkers/history/registers.ts';
 export type { EntryOfKind, HistoryEntryOf, Liveness, WritePolicy } from '../run/scenario/scenario.ts';
 export type { ArbitraryValue } from '../run/workload/input.ts';
 export type { ProcessExit, Shutdown } from '../run/world/world.ts';
