@@ -129,7 +129,9 @@ const goalChecks: Readonly<Record<string, (challenge: Challenge) => void>> = {
       // After a late fault, the first holder finishes its work before the run ends.
       if (wait > 0) expect(evidence.toNs + 1).toBe(stopNs);
       else expect([stopNs, evidence.toNs > evidence.fromNs + 1e9]).toEqual([undefined, true]);
-      expect(evidence.text).toContain(`from ${seconds(evidence.fromNs)} to ${seconds(evidence.toNs)}`);
+      expect(evidence.text).toContain(
+        `from ${seconds(evidence.fromNs)} ${wait > 0 ? 'to' : 'until at least'} ${seconds(evidence.toNs)}`,
+      );
       expect(wrong).toEqual(['c1: holds the lock', 'c2: holds the lock']);
       expect([...(end.cards?.values() ?? [])].map(({ outcome }) => outcome)).toEqual(['bad', 'good']);
     }

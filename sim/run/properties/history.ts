@@ -247,12 +247,13 @@ export class History {
   }
 
   private createRow(operation: Operation<unknown, unknown>, position: number, kinds: readonly string[]): Row {
-    const { id, input: request, outcome, callNs, returnNs } = operation;
+    const { id, input, outcome, callNs, returnNs } = operation;
     const { trace, sizes, faultsEndNs } = this.world;
     const {
       server = 0,
       phase = 'workload',
       error = 'no response',
+      copyOf = (message: unknown): unknown => message,
     } = this.clients.detailsAt?.(position) ?? {};
     const [invoke] = this.events.get(id) ?? [];
     const client =
@@ -265,13 +266,13 @@ export class History {
         : describeInvocation(JSON.parse(trace.text(invoke, argument('invoke', 'text'))) as Invocation);
     const result =
       outcome.status === 'ok'
-        ? { status: outcome.status, response: outcome.output }
+        ? { status: outcome.status, response: copyOf(outcome.output) }
         : { status: returnNs === null ? ('pending' as const) : outcome.status, error };
     const entry: HistoryEntry = {
       id,
       client,
       kind,
-      request,
+      request: copyOf(input),
       ...result,
       machine,
       phase: phase !== 'workload' ? phase : callNs < faultsEndNs ? 'faults' : 'recovery',

@@ -151,7 +151,8 @@ export function installAsyncHelpers(
       try {
         if (how === 'return') input = yield input;
       } catch (error) {
-        [how, input] = ['throw', error];
+        // Unlike the standard, V8 passes this error to the `next` of a `yield*`.
+        [how, input] = [this.#delegate === undefined ? 'throw' : 'next', error];
       }
       for (;;) {
         const delegate = this.#delegate;

@@ -84,15 +84,18 @@ it('a scenario without a default export is rejected', () => {
 });
 
 it.each(sample(['', 'machines: { a: callback(() => ({})) },'], 2))(
-  'calling a helper method without yield* is inconclusive: %s',
+  'calling a helper method without yield* is a usage error: %s',
   { tags: 'slow' },
   (system) => {
     const busy = system === '' ? "client.put('a', '1')" : 'client.request(1, {})';
     const text = (star: string): string =>
       `const helpers = { *work(client) { yield* ${busy}; } };
     export default { ${usual}, ${system} *workload(client) { ${star} helpers.work(client); yield* client.sleep(5); } }`;
-    expect(ran(text(''))).toMatchObject({ code: 3, out: expect.stringContaining('is a yield* missing') });
-    expect(ran(text('yield*')).out).not.toContain('is a yield* missing');
+    expect(ran(text(''))).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('work(...) does nothing without yield*'),
+    });
+    expect(ran(text('yield*')).code).not.toBe(2);
   },
 );
 

@@ -22,7 +22,6 @@ import type { HistoryEntry } from '../../../run/scenario/history_entry.ts';
 import type { OperationDetails } from '../../../run/workload/clients.ts';
 import { isOneKey, revisionOf } from '../checkers/history/etcd_history.ts';
 import { swapInput } from '../checkers/register_conversion.ts';
-import { copyData } from '../../../run/machines/datagrams.ts';
 import { type CallHistory, operationWith, type WorkloadCall } from './call_history.ts';
 
 /** The kinds of `ClientRequest` that `EtcdInput` and `EtcdOutput` have in a form of their own. */
@@ -95,13 +94,13 @@ export class WorkloadHistory {
     for (let position = operations.length; position < calls.length; position++) pending.add(position);
     for (const position of pending) {
       const { call } = calls[position] as WorkloadCall;
-      const input = operations[position]?.input ?? inputOf(copyOf(call.request));
+      const input = operations[position]?.input ?? inputOf(call.request);
       const { outcome, isText } = call;
       operations[position] = operationWith(
         call,
         input,
         outcome?.status === 'ok'
-          ? { status: 'ok', output: outputOf(input, copyOf(outcome.response), isText) }
+          ? { status: 'ok', output: outputOf(input, outcome.response, isText) }
           : { status: outcome?.status ?? 'unknown' },
       );
       if (outcome !== null) pending.delete(position);
@@ -120,6 +119,7 @@ export class WorkloadHistory {
       server,
       phase,
       origin,
+      copyOf,
       kinds: [kind, ...(kind === 'compareAndSwap' ? ['txn'] : []), ...access],
       touchesData: isRequestOp(request) || request.kind.startsWith('lease_'),
       ...(outcome !== null && outcome.status !== 'ok' && { error: outcome.message }),
@@ -128,7 +128,13 @@ export class WorkloadHistory {
 }
 
 /** A property may sort or change what it reads, and etcd's checkers read the originals. */
-const copyOf = <Message>(message: Message): Message => copyData(message) as Message;
+function copyOf<Part>(part: Part): Part {
+  if (Array.isArray(part)) return part.map(copyOf) as Part;
+  if (typeof part !== 'object' || part === null) return part;
+  const fields = Object.getOwnPropertyDescriptors(part as object);
+  for (const field of Object.values(fields)) if ('value' in field) field.value = copyOf(field.value);
+  return Object.create(Object.getPrototypeOf(part), fields) as Part;
+}
 
 /** Bytes that are no valid UTF-8 stay as they are, so that different ones do not become equal. */
 function textOf(bytes: ByteString = emptyByteString): string {
