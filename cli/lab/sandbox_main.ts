@@ -46,7 +46,7 @@ function sendHeartbeat(): void {
 function runSeed(seed: string): RunOutcome {
   let errorId = 'lab/load';
   try {
-    program();
+    void program();
     errorId = 'run/no-exception';
     const file = runScenario({ scenario, seed, members: membersOfSeed(Number(seed)) });
     return { kind: 'result', result: resultOf(file, { wallMs: 0, endedMs: 0 }) };
