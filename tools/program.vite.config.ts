@@ -289,6 +289,13 @@ const groups = [
     test: /\/(?:core\/base\/duration|sim\/base\/(?:bounded_map|literal|seed)|sim\/trace\/(?:run_info|untrusted_input))\.ts/,
     priority: 1.8,
   },
+  // A run checks its history too, but reads no file.
+  {
+    name: 'history_file',
+    test: /\/sim\/(?:files\/history_file|checkers\/(?:history\/(?:jepsen_(?:log|maps)|value_scanner|consistent_calls)|linearizability\/key_columns))\.ts/,
+    priority: 1.7,
+    includeDependenciesRecursively: false,
+  },
   {
     name: 'history_checkers',
     test: /\/sim\/(?:files\/history_file|trace\/summary\/headline|world\/(?:host_memory|progress_hook)|.*\/robustness)\.ts/,

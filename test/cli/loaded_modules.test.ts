@@ -38,8 +38,8 @@ it('`detcd list` uses data from the build and does not load the simulator', { ta
 });
 
 it('a swarm does not load what only `detcd check` needs', () => {
-  expect(loadedBy('program', 'parts/check.js')).toContain('parts/history_checkers.js');
-  expect(loadedBy('program', 'pool_thread.js')).not.toContain('parts/history_checkers.js');
+  expect(loadedBy('program', 'parts/check.js')).toContain('parts/history_file.js');
+  expect(loadedBy('program', 'pool_thread.js')).not.toContain('parts/history_file.js');
 });
 
 it("the watchdog's thread does not load the simulator", () => {

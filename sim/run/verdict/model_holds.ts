@@ -2,7 +2,7 @@
  * Checks the workload's history against the scenario's `model`. The model gets every operation. It need not
  * handle two sorts of them, neither of which can change the data that the others read:
  *
- *     calls that touch no data, such as etcd's `status`    if it neither accepts nor examines one of that kind
+ *     calls that touch no data, such as etcd's `status`    if it neither accepts nor examines any of a kind
  *     the random requests of a ready-made workload         if the history fits only without them
  *
  * The result counts the operations that were left out.
@@ -67,8 +67,8 @@ export function checkModel(
 const isSuccess = ({ outcome }: AnyOperation): boolean => outcome.status === 'ok';
 
 /**
- * Whether the model knows a successful call: in its initial state it accepts the call, or has read the body of
- * the request or the response to reject it.
+ * Whether the model knows a successful call: in its initial state it accepts the call, or has read the body
+ * of the request or the response to reject it.
  */
 function handles(model: HistoryModel, { input, outcome }: AnyOperation): boolean {
   if (outcome.status !== 'ok') return false;

@@ -72,22 +72,26 @@ function survey(args: readonly string[], call: string): { listed: unknown; found
 // Other platforms have other members, and linux.ts replaces more modules there.
 const onLinux = it.runIf(process.platform === 'linux' && process.arch === 'x64');
 
-onLinux('every global, built-in module and member of a replaced binding has its declared class', () => {
-  const headings = Object.keys(contract);
-  const { listed, found } = survey(headings, 'classify') as {
-    listed: { heading: string; name: string }[];
-    found: Record<'classes' | 'privateBindings' | 'withRealTimers', string[]>;
-  };
-  const members = listed.map(({ heading, name }, i) => ({
-    name: `${heading}: ${name}`,
-    declared: declaredClassOf(heading, name) ?? 'not in contract.yaml',
-    observed: found.classes[i],
-  }));
-  expect(members.filter(({ declared, observed }) => declared !== observed)).toEqual([]);
-  expect(found.withRealTimers.filter((id) => !mayHoldRealTimers.includes(id))).toEqual([]);
-  expect(found.privateBindings).toContain('fs');
-  expect(found.privateBindings.filter((name) => !headings.includes(`binding ${name}`))).toEqual([]);
-});
+onLinux(
+  'every global, built-in module and member of a replaced binding has its declared class',
+  { tags: 'slow' },
+  () => {
+    const headings = Object.keys(contract);
+    const { listed, found } = survey(headings, 'classify') as {
+      listed: { heading: string; name: string }[];
+      found: Record<'classes' | 'privateBindings' | 'withRealTimers', string[]>;
+    };
+    const members = listed.map(({ heading, name }, i) => ({
+      name: `${heading}: ${name}`,
+      declared: declaredClassOf(heading, name) ?? 'not in contract.yaml',
+      observed: found.classes[i],
+    }));
+    expect(members.filter(({ declared, observed }) => declared !== observed)).toEqual([]);
+    expect(found.withRealTimers.filter((id) => !mayHoldRealTimers.includes(id))).toEqual([]);
+    expect(found.privateBindings).toContain('fs');
+    expect(found.privateBindings.filter((name) => !headings.includes(`binding ${name}`))).toEqual([]);
+  },
+);
 
 type Shape = Readonly<Record<string, string | number | boolean>>;
 
@@ -130,13 +134,17 @@ onLinux("every function that a program can reach has the shape of Node's own", {
   );
 });
 
-onLinux('replaced functions work with `new`, detached and through their own properties, as in Node', () => {
-  const file = testdata('calling_styles.cjs');
-  const { lines, violations } = simulated({ 'a.cjs': readFileSync(file, 'utf8') });
-  const real = execFileSync(process.execPath, ['--no-warnings', file], { encoding: 'utf8' });
-  expect(violations).toEqual([]);
-  expect(lines).toEqual(real.trimEnd().split('\n'));
-});
+onLinux(
+  'replaced functions work with `new`, detached and through their own properties, as in Node',
+  { tags: 'slow' },
+  () => {
+    const file = testdata('calling_styles.cjs');
+    const { lines, violations } = simulated({ 'a.cjs': readFileSync(file, 'utf8') });
+    const real = execFileSync(process.execPath, ['--no-warnings', file], { encoding: 'utf8' });
+    expect(violations).toEqual([]);
+    expect(lines).toEqual(real.trimEnd().split('\n'));
+  },
+);
 
 it('the properties of a replaced function do not lead to the original', () => {
   const { lines } = simulated({
