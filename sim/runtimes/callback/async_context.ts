@@ -20,7 +20,11 @@ export class AsyncContext {
 
   /** Returns a job that runs with the current stores. */
   bind<Args extends unknown[]>(job: (...args: Args) => unknown): (...args: Args) => unknown {
-    if (this.storages.length === 0) return job;
+    // The closures are in a method of their own, because their context is allocated even if none is made.
+    return this.storages.length === 0 ? job : this.withStores(job);
+  }
+
+  private withStores<Args extends unknown[]>(job: (...args: Args) => unknown): (...args: Args) => unknown {
     const stores = this.storages.map((storage) => [storage, storage.getStore()] as const);
     return (...args) => {
       for (const [storage, store] of stores) storage.enterWith(store);
@@ -30,6 +34,7 @@ export class AsyncContext {
 
   /** Drops the stores of a job that has ended. */
   leave(): void {
+    if (this.storages.length === 0) return;
     for (const storage of this.storages) {
       // `disable` changes the current frame, which a snapshot may share, so this makes a new one first.
       storage.enterWith(undefined);
