@@ -89,7 +89,7 @@ describe('repository hygiene', () => {
 
   it('no compiler output is among the sources', () => {
     expect(
-      sources(/\.(js|map)$|(?<!globals|seedrandom|picomatch|hpack|v8_coverage|globals)\.d\.ts$/).map(
+      sources(/\.(js|map)$|(?<!globals|seedrandom|picomatch|hpack|v8_coverage)\.d\.ts$/).map(
         (source) => source.path,
       ),
     ).toEqual([]);

@@ -1,6 +1,6 @@
 /**
  * Refuses a Jepsen history that contradicts itself, which means that its recorder is broken. A checker would
- * believe either the call or the response, and its verdict would be about operations that nobody issued.
+ * believe either the call or the response, and its verdict would be about operations that no client issued.
  */
 import { type Edn, EdnMap, excerptOf, identityOf, isVector, keywordOf, textOf } from './edn.ts';
 import { HistoryFormatError } from './file_reading.ts';
@@ -89,7 +89,7 @@ function fitsSteps(steps: readonly (readonly Edn[])[], output: Edn, model: strin
 
 function fitsStep(step: readonly Edn[], answer: readonly Edn[]): boolean {
   const name = stepKindOf(step[0]) ?? keywordOf(step[0]);
-  // Hand-written histories, such as elle-cli's examples, call with `[:r x]` for any step on x.
+  // Some histories, such as elle-cli's examples, call with `[:r x]` for any step on x.
   const isPlaceholder = name === 'read' && step.length === 2;
   if (!isPlaceholder && name !== (stepKindOf(answer[0]) ?? keywordOf(answer[0]))) return false;
   if (name === 'poll') return true;

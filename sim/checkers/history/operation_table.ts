@@ -248,7 +248,7 @@ export class OperationTable {
       this.hasCalls = true;
       return this.call(event, slot);
     }
-    // Hand-written transaction histories may contain only responses, each of which is then its own call.
+    // A history of transactions may contain only responses, each of which is then its own call.
     if (!this.hasCalls && events.functions[events.function(event)] === 'txn') this.call(event, slot);
     const operation = (this.pending[slot] as number) - 1;
     const call = operation < 0 ? noEvent : (this.calls[operation] as number);

@@ -1,4 +1,4 @@
-/** What properties and models read of a run: its operations and faults, and nothing of detcd's. */
+/** The operations and faults that properties and models read of a run, without detcd's own. */
 import assert from 'node:assert/strict';
 import { describe, expect, expectTypeOf, it } from 'vitest';
 import { bytes, type EtcdInput, mixedRegisters, registers, steadyWrites } from '../../../scenarios/api.ts';
