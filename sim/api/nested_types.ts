@@ -112,6 +112,14 @@ export type { InlineSql } from '../services/postgres/setup.ts';
 export type { RedisDirectives } from '../services/redis/config.ts';
 export type { RedisCommandOptions } from '../services/redis/queries.ts';
 export type {
+  CitedStep,
+  DecidingCondition,
+  Experiments,
+  FaultWindow,
+  NeededLoss,
+  NeededLosses,
+} from '../trace/experiments.ts';
+export type {
   AlignedRow,
   ExplainedFault,
   ExplanationColumn,

@@ -13,6 +13,7 @@
  */
 import type { LaneId } from '../base/lane.ts';
 import type { StructuredMessage } from '../base/message.ts';
+import type { Experiments } from './experiments.ts';
 import type { Figure } from './figure.ts';
 import type { SourceLine, Violation } from './violation.ts';
 
@@ -47,6 +48,8 @@ export interface Explanation {
    * or if that is not known.
    */
   readonly withoutFaults?: 'passes' | 'fails';
+  /** The results of the experiments that narrow the cause. Absent if none has a result. */
+  readonly experiments?: Experiments;
 }
 
 /** A fault of the failing run. */

@@ -201,6 +201,29 @@ const figure = z.discriminatedUnion('kind', [
   }),
 ]);
 
+const citedStep = z.object({
+  atNs: integer,
+  actor: text,
+  receiver: text.optional(),
+  label: message,
+  source: sourceLine.optional(),
+  event: count.optional(),
+});
+const neededLoss = z.object({
+  kind: z.enum(['contents', 'create', 'rename', 'remove']),
+  machine: text,
+  path: text,
+  change: citedStep.optional(),
+  sync: citedStep.optional(),
+});
+const experiments = z.object({
+  window: z.object({ fault: count, opens: citedStep, closes: citedStep }).optional(),
+  losses: z.object({ lostCount: count, needed: arrayOf(neededLoss) }).optional(),
+  condition: z
+    .object({ code: text, source: sourceLine, passesIf: flag, atNs: count, otherRuns: count })
+    .optional(),
+});
+
 const explanation = z.object({
   test: text,
   seed: name,
@@ -230,6 +253,7 @@ const explanation = z.object({
     })
     .optional(),
   withoutFaults: z.enum(['passes', 'fails']).optional(),
+  experiments: experiments.optional(),
 });
 
 const detail = z.object({

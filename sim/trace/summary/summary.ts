@@ -7,6 +7,7 @@
  */
 import { messageOf, type StructuredMessage, verbatimText } from '../../base/message.ts';
 import { describeControl } from './control_text.ts';
+import { describeExperiments, type Finding } from './experiments_text.ts';
 import type { Step } from '../explanation.ts';
 import { headlineOf } from './headline.ts';
 import { type RunInfo, type VerdictName, verdictNameOf } from '../run_info.ts';
@@ -33,6 +34,8 @@ export interface FailureSummary extends Pick<Violation, 'id' | 'location'> {
   readonly steps: readonly Step[];
   /** The result of the control run. Absent if there was none, or if it has shown nothing. */
   readonly control?: StructuredMessage;
+  /** The statements of the experiments that narrow the cause. */
+  readonly findings: readonly Finding[];
   /** The injected bugs. */
   readonly bugs: readonly string[];
   /** The first violation of each other property. */
@@ -68,6 +71,7 @@ function failureSummaryOf({ verdict, options, explanation }: SummarizedRun): Fai
     details: violation.details.filter((detail) => !isAmongSteps(detail, steps, isRetold)),
     steps,
     ...(control && { control }),
+    findings: explanation === undefined ? [] : describeExperiments(explanation),
     bugs: injectedBugsOf(options.bugs),
     others: violations.filter(
       (each, at) => at > 0 && violations.findIndex((other) => other.id === each.id) === at,

@@ -1,0 +1,82 @@
+/** States the results of an explanation's experiments, for the terminal and the viewer. */
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { formatShortTime } from '../../faults/schedule.ts';
+import type { CitedStep, DecidingCondition, Experiments, NeededLoss } from '../experiments.ts';
+import type { Explanation } from '../explanation.ts';
+
+/** One statement of an experiment. */
+export interface Finding {
+  /** The experiment that has made it. */
+  readonly experiment: keyof Experiments;
+  /** The statement. It ends with a colon if `steps` follow. */
+  readonly statement: StructuredMessage;
+  /** The steps that it refers to, in time order. */
+  readonly steps: readonly CitedStep[];
+}
+
+/** Returns the statements of the experiments, in the order in which to show them. */
+export function describeExperiments({ experiments = {}, faults }: Explanation): Finding[] {
+  const { window, losses, condition } = experiments;
+  const findings: Finding[] = [];
+  const fault = window && faults[window.fault];
+  if (window !== undefined && fault !== undefined) {
+    const statement = msg(
+      'experiment/window',
+      'The fault at {time} must land between these steps. Just before or after them, the run passes:',
+      { time: formatShortTime(fault.atNs) },
+    );
+    findings.push({ experiment: 'window', statement, steps: [window.opens, window.closes] });
+  }
+  for (const loss of losses?.needed ?? []) {
+    const steps = [loss.sync ?? [], loss.change ?? []].flat().sort((a, b) => a.atNs - b.atNs);
+    const need = describeNeed(loss, losses?.lostCount ?? 1, losses?.needed.length ?? 1);
+    const statement =
+      steps.length === 0
+        ? need
+        : msg('experiment/loss', '{need} {history}:', { need, history: describeHistory(loss) });
+    findings.push({ experiment: 'losses', statement, steps });
+  }
+  if (condition !== undefined)
+    findings.push({ experiment: 'condition', statement: describeCondition(condition), steps: [] });
+  return findings;
+}
+
+function describeNeed({ kind, path, machine }: NeededLoss, count: number, neededCount: number) {
+  const file = { path, machine };
+  const loss = {
+    contents: msg('experiment/contents', 'the contents of {path} on {machine}', file),
+    create: msg('experiment/create', 'the creation of {path} on {machine}', file),
+    rename: msg('experiment/rename', 'the rename to {path} on {machine}', file),
+    remove: msg('experiment/remove', 'the removal of {path} on {machine}', file),
+  }[kind];
+  return count > 1 && neededCount === 1
+    ? msg('experiment/only-loss', 'Of {count} lost files and names, the failure needs only {loss}.', {
+        count,
+        loss,
+      })
+    : msg('experiment/needed-loss', 'The run passes if the power loss spares {loss}.', { loss });
+}
+
+function describeHistory({ kind, sync }: NeededLoss): StructuredMessage {
+  if (kind === 'contents')
+    return sync === undefined
+      ? msg('experiment/never-synced', 'No sync of that file had completed')
+      : msg('experiment/write-unsynced', 'Its last sync does not cover its last write');
+  return sync === undefined
+    ? msg('experiment/directory-never-synced', 'No sync of its directory had completed')
+    : msg('experiment/name-unsynced', 'The last sync of its directory does not cover that');
+}
+
+function describeCondition(condition: DecidingCondition): StructuredMessage {
+  const { code, source, passesIf: value, atNs, otherRuns: count } = condition;
+  const place = `${source.file}:${source.line}`;
+  const runs =
+    count === 0
+      ? msg('experiment/this-run', 'This run passes')
+      : msg('experiment/these-runs', 'This run and {count} like it pass', { count });
+  return msg(
+    'experiment/condition',
+    '{runs} if `{code}` ({place}) is {value} from {time} on. That locates the decision, and is no fix.',
+    { runs, code, place, value, time: formatShortTime(atNs) },
+  );
+}
