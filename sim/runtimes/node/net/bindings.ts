@@ -18,6 +18,7 @@ import { loadAsOnLinux } from '../linux.ts';
 import { currentOrNone, notSimulatedStub } from '../process.ts';
 import { ChannelHandle, getaddrinfo, getnameinfo } from './dns.ts';
 import { installHttp2Clock } from './http2_clock.ts';
+import { installHttp2Limits } from './http2_limits.ts';
 import { installHttp2Ticks } from './http2_ticks.ts';
 import { installHttpParsers } from './http_parsers.ts';
 import { PipeHandle, TcpHandle } from './socket_handles.ts';
@@ -83,6 +84,7 @@ export function installNetwork(): void {
   installHttpParsers();
   installHttp2Ticks();
   installHttp2Clock();
+  installHttp2Limits();
   // `net` would load these on first use, during whichever process happens to run.
   for (const name of ['dns', 'cluster']) requireInternal(name);
 }

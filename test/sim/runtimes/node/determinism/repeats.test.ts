@@ -85,6 +85,43 @@ it.for([
   },
 );
 
+it.for([
+  { everyMs: 300, expected: 'done' },
+  { everyMs: 0, expected: 'goaway 11' },
+])(
+  'limits the ignored frames of HTTP/2 on the virtual clock: %j',
+  { tags: 'long' },
+  ({ everyMs, expected }) => {
+    // An empty SETTINGS frame, and then 10,700 frames of an unknown type.
+    const program = `const end = (...words) => (console.log(...words), process.exit(0));
+    require('net').createServer(async (socket) => {
+      socket.write(Buffer.from('000000040000000000', 'hex'));
+      for (let count = 0; count < 107; count++) {
+        socket.write(Buffer.from('000000630000000000'.repeat(100), 'hex'));
+        await new Promise((resolve) => setTimeout(resolve, ${everyMs}));
+      }
+      setTimeout(end, 500, 'done');
+      socket.on('data', (bytes) => bytes.at(-14) === 7 && end('goaway', bytes.at(-1)));
+    }).listen(80, () => require('http2').connect('http://a').on('error', () => {}))`;
+    expect(simulated({ 'a.cjs': program }, { durationMs: 40_000 }).lines).toEqual([expected]);
+  },
+);
+
+it('GC does not decide whether a socket gets the bytes after its HTTP/2 session', { tags: 'slow' }, () => {
+  // Large buffers make V8 collect garbage.
+  const programOf = (buffers: number): string => `const net = require('net');
+    net.createServer({ allowHalfOpen: true }, (socket) => socket.resume().on('end', () => setTimeout(() => {
+      for (let count = 0; count < ${buffers}; count++) new ArrayBuffer(2 ** 27);
+      socket.end('late');
+    }, 100))).listen(80, () => {
+      const socket = net.connect(80, 'a', () => {
+        const session = require('http2').connect('http://a', { createConnection: () => socket }, () => session.close());
+        socket.on('data', (bytes) => console.log(String(bytes))).on('close', () => console.log('closed'));
+      });
+    })`;
+  for (const buffers of [0, 40]) expect(simulated({ 'a.cjs': programOf(buffers) }).lines).toEqual(['closed']);
+});
+
 it('a `vm` context has no weak references, and waits on the virtual clock', { tags: 'slow' }, () => {
   const program = `const sandbox = {}, inContext = (code) => require('vm').runInNewContext(code, sandbox);
     console.log(inContext('WeakRef') === WeakRef, inContext('FinalizationRegistry') === FinalizationRegistry, sandbox);
