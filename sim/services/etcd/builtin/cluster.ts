@@ -10,7 +10,8 @@ import { ClusterFaultContext } from './cluster_fault_context.ts';
 import type { LogLineage } from './member/log_recorder.ts';
 import { OperationLinks } from './member/operation_recorder.ts';
 import { memberConfigs, MemberProcess } from './member/process.ts';
-import type { PeerResponseEnvelope, PeerCallEnvelope, StreamEnvelope } from './member/streams.ts';
+import type { PeerCallEnvelope, PeerResponseEnvelope } from './member/peer_calls.ts';
+import type { StreamEnvelope } from './member/streams.ts';
 import {
   type DamagedFrame,
   type RequestEnvelope,

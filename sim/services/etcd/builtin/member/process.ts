@@ -77,7 +77,8 @@ import { type LogLineage, LogRecorder } from './log_recorder.ts';
 import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import { type OperationLinks, OperationRecorder } from './operation_recorder.ts';
-import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
+import type { PeerResponseEnvelope } from './peer_calls.ts';
+import type { StreamEnvelope, StreamFrame } from './streams.ts';
 import { type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
 import { adminEndpoint, Ev, type ClusterState, type ClusterStateOptions } from '../../state/cluster_state.ts';
 import { timingOf } from '../../invariants/timing.ts';
@@ -459,6 +460,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   protected override end(lostPower = false): void {
     if (!lostPower) this.connectedNs = null;
+    this.transport.peers.memberDown(this.number, lostPower);
     super.end(lostPower);
   }
 
@@ -469,7 +471,6 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   protected discardProcess(): void {
     this.transport.watches.memberDown(this.number);
-    this.transport.peers.memberDown(this.number);
     this.clusterState.v2Watches.memberDown(this.number);
     if (this.clusterState.databaseSize) this.clusterState.databaseSize.blockedUntilNs[this.number] = 0;
     this.localStreams.clear();

@@ -1,19 +1,16 @@
 /**
- * Simulates the connections that deliver in order: clients' streams, and calls between members other
- * than Raft messages. When a link stops delivering, the connection fails after a timeout.
+ * Simulates clients' streams, which deliver in order. When a link stops delivering, the connection fails
+ * after a timeout.
  */
 import { errors } from '../../../../../core/api/errors.ts';
 import type { WatchRequest, WatchResponse } from '../../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../../core/base/bytes.ts';
-import { requestId, type RequestId } from '../../../../../core/base/ids.ts';
-import type { PeerResponse, PeerCall } from '../../../../../core/server/ports.ts';
 import type { Route } from '../../../../../core/client/calls.ts';
-import { leaderlessPollsMax, nsPerMs, requestTimeoutMsOf } from '../../../../../core/limits.ts';
+import { leaderlessPollsMax, nsPerMs } from '../../../../../core/limits.ts';
 import type { VirtualMachine } from '../../../../run/machines/machine.ts';
-import { Kind } from '../../../../trace/kinds.ts';
 import type { WatchView } from '../../../../trace/machine_view.ts';
 import { otherTraffic } from '../../../../world/network.ts';
-import { peerCallTimeoutNs, retransmitNs, streamTimeoutNs } from '../../state/limits.ts';
+import { streamTimeoutNs } from '../../state/limits.ts';
 import { Ev, type ClusterState } from '../../state/cluster_state.ts';
 
 /** The state of a member that its clients' connections depend on. */
@@ -254,126 +251,6 @@ export class WatchTransport {
   clientDown(client: number): void {
     for (const [id, stream] of this.streams) if (stream.client === client) this.break(id, stream);
   }
-}
-
-/** A call from one member to another. */
-export interface PeerCallEnvelope {
-  readonly from: number;
-  readonly token: number;
-  /** Identifies the caller's process, so that the response is dropped if the caller has restarted since. */
-  readonly incarnation: number;
-  readonly call: PeerCall;
-  /** Set on a retransmission: the wait before it. */
-  readonly backoffNs?: number;
-}
-
-/**
- * Carries the HTTP calls between members. The caller always gets either a response or a timeout.
- *
- * A follower forwards renewals on a connection that it keeps. If the leader falls silent, the next renewal is
- * stuck on that connection until the request timeout, even after an election. Other calls fail in their dial.
- */
-export class PeerCallTransport {
-  private readonly clusterState: ClusterState;
-  private readonly open = new Map<RequestId, { readonly to: number; readonly envelope: PeerCallEnvelope }>();
-  /** The idle connections that have carried a renewal, as `from/to`. */
-  private readonly idle = new Set<string>();
-  private nextId = 1;
-
-  constructor(clusterState: ClusterState) {
-    this.clusterState = clusterState;
-  }
-
-  call(to: number, cause: number, envelope: PeerCallEnvelope): void {
-    const { machines, network, scheduler, trace } = this.clusterState;
-    const { from, call } = envelope;
-    if (to > machines) {
-      this.fail(envelope);
-      return;
-    }
-    const sendEvent = trace.add(Kind.peerRequest, from, cause, to, trace.string(call.kind));
-    const bytes = network.isBandwidthLimited(from, to) ? frameBytes(call) : 0;
-    const passage = network.send(from, to, scheduler.nowNs, otherTraffic, bytes);
-    if (passage.fate === 'deliver' && !passage.corrupt) {
-      scheduler.schedule(passage.deliverNs, Ev.peerRequest, to, sendEvent, from, envelope);
-    } else this.onLost(to, sendEvent, envelope);
-  }
-
-  private onLost(to: number, sendEvent: number, envelope: PeerCallEnvelope): void {
-    const { world, timing } = this.clusterState;
-    const { from, call, incarnation, backoffNs: lastNs } = envelope;
-    const isConnected =
-      lastNs !== undefined || (call.kind === 'lease_keep_alive' && this.idle.delete(`${from}/${to}`));
-    const backoffNs = lastNs === undefined ? retransmitNs : 2 * lastNs;
-    // The waits add up to about twice the last one.
-    if (!isConnected || 2 * backoffNs > requestTimeoutMsOf(timing.electionMs) * nsPerMs)
-      return this.fail(envelope);
-    world.after(backoffNs, () => {
-      if (memberAt(this.clusterState, from).incarnation === incarnation)
-        this.call(to, sendEvent, { ...envelope, backoffNs });
-    });
-  }
-
-  /**
-   * Called when a call reaches the machine. Returns the id for its response, or null if it cannot be
-   * delivered.
-   */
-  arrive(to: number, envelope: PeerCallEnvelope, up: boolean): RequestId | null {
-    if (!this.clusterState.network.isOpen(envelope.from, to) || memberAt(this.clusterState, to).isOff) {
-      this.onLost(to, -1, envelope);
-      return null;
-    }
-    if (!up) {
-      this.fail(envelope);
-      return null;
-    }
-    const id = requestId(this.nextId++);
-    this.open.set(id, { to, envelope });
-    return id;
-  }
-
-  respond(id: RequestId, cause: number, response: PeerResponse): void {
-    const { network, scheduler, trace } = this.clusterState;
-    const call = this.open.get(id);
-    if (call === undefined) return;
-    this.open.delete(id);
-    const { to: from, envelope } = call;
-    const { from: caller, token, incarnation } = envelope;
-    const sendEvent = trace.add(Kind.peerResponse, from, cause, caller, trace.string(response.kind));
-    const bytes = network.isBandwidthLimited(from, caller) ? frameBytes(response) : 0;
-    const passage = network.send(from, caller, scheduler.nowNs, otherTraffic, bytes);
-    if (passage.fate !== 'deliver' || passage.corrupt) this.fail(envelope);
-    else {
-      if (envelope.call.kind === 'lease_keep_alive') this.idle.add(`${caller}/${from}`);
-      const payload: PeerResponseEnvelope = { from, token, response, sendEvent };
-      scheduler.schedule(passage.deliverNs, Ev.peerResponse, caller, sendEvent, incarnation, payload);
-    }
-  }
-
-  /** Fails the pending calls to a member whose process has ended. */
-  memberDown(member: number): void {
-    for (const [id, { to, envelope }] of this.open) {
-      if (to !== member) continue;
-      this.open.delete(id);
-      this.fail(envelope);
-    }
-  }
-
-  /** Makes the caller time out. */
-  private fail({ from, token, incarnation }: PeerCallEnvelope): void {
-    const { scheduler } = this.clusterState;
-    const payload: PeerResponseEnvelope = { from: 0, token, response: null, sendEvent: -1 };
-    scheduler.schedule(scheduler.nowNs + peerCallTimeoutNs, Ev.peerResponse, from, -1, incarnation, payload);
-  }
-}
-
-export interface PeerResponseEnvelope {
-  /** The responding member, or 0 on a timeout. */
-  readonly from: number;
-  readonly token: number;
-  readonly response: PeerResponse | null;
-  /** The trace event that records the sending of the response, or -1 on a timeout. */
-  readonly sendEvent: number;
 }
 
 /** Estimates a value's protobuf size: the length of strings and byte arrays, plus a few bytes per field. */

@@ -33,7 +33,8 @@ import type { Forgery } from '../../faults/context.ts';
 import { dropReasons, Kind } from '../../../../trace/kinds.ts';
 import { type DropReason, otherTraffic, rememberedMessages } from '../../../../world/network.ts';
 import { retransmitNs, snapshotTimeoutNs, streamTimeoutNs } from '../../state/limits.ts';
-import { frameBytes, isReachable, memberAt, PeerCallTransport, WatchTransport } from './streams.ts';
+import { PeerCallTransport } from './peer_calls.ts';
+import { frameBytes, isReachable, memberAt, WatchTransport } from './streams.ts';
 import { Ev, type ClusterState } from '../../state/cluster_state.ts';
 
 const { send: kindSend, deliver: kindDeliver, drop: kindDrop, duplicate: kindDuplicate } = Kind;
