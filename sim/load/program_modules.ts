@@ -10,6 +10,7 @@ import { isBuiltin } from 'node:module';
 import { currentLoop } from '../runtimes/callback/event_loop.ts';
 import { fillRandom, randomInteger, randomUuid } from '../runtimes/standard_globals.ts';
 import type { RandomStream } from '../world/random.ts';
+import { createGlobal } from './program_globals.ts';
 
 type Callable = (...args: unknown[]) => unknown;
 type Module = Record<string, unknown>;
@@ -154,11 +155,27 @@ class AsyncLocalStorage extends NodeStorage<unknown> {
   }
 }
 
+/** Returns a `createRequire` that loads new instances of the modules for each process. */
+function ownCreateRequire(real: Module): (path: string) => unknown {
+  return (path) => {
+    const load = (real['createRequire'] as (path: string) => NodeJS.Require)(path);
+    const loadOwn = (name: string): unknown => {
+      if (isBuiltin(name)) return builtin(name);
+      // Node cannot load every native add-on twice.
+      const addOns = Object.entries(load.cache).filter(([file]) => file.endsWith('.node'));
+      currentLoop()?.properties.set(real, '_cache', { value: Object.fromEntries(addOns) });
+      return load(name);
+    };
+    return Object.assign(loadOwn, load);
+  };
+}
+
 /** By module: the exports that differ from Node's. */
 const replacements: Readonly<Record<string, (real: Module) => Module>> = {
   async_hooks: () => ({ AsyncLocalStorage }),
   crypto: randomFunctions,
   events: () => ({ once }),
+  module: (real) => ({ createRequire: ownCreateRequire(real) }),
   util: () => ({
     promisify: Object.assign(promisify, { custom: promisifyCustom }),
     types: builtin('util/types'),
@@ -222,6 +239,7 @@ function whileLoading<Result>(evaluate: () => Result): Result {
 /** The argument of the bundle of a scenario's programs (runtimes/node/bundler_program.ts). */
 export const programHost = {
   builtin,
+  createGlobal,
   /** Calls a function that evaluates modules. */
   whileLoading,
   /** Returns a stand-in for the exports that `load` returns, which calls it on first use. */
@@ -242,11 +260,13 @@ export const programHost = {
   },
 };
 
-/** Whether the programs in a scenario's bundle use `async`, a package, or one of the modules above. */
+/** Whether the programs in a scenario's bundle use `async`, a global object, a package, or a module above. */
 export function needsProgramBundle(code: string): boolean {
   const imported = code.matchAll(/(?:^import (?:[^;"]*? from )?|\b(?:import|__require)\()"([^"\n]*)"/gm);
   return (
-    /\basync\b/.test(code.slice(0, code.lastIndexOf('//# sourceMappingURL='))) ||
+    /\b(?:async\b|globalThis\b|global[.[]|process(?:\[|\.(?!env\b|getBuiltinModule)))/.test(
+      code.slice(0, code.lastIndexOf('//# sourceMappingURL=')),
+    ) ||
     imported.some(([, name = '']) => {
       const id = name.replace(/^node:/, '');
       return isBuiltin(name) ? ioModule.test(id) || id in replacements : !/^detcd(?:\/|$)/.test(name);

@@ -46,6 +46,8 @@ export interface ProcessGlobals {
   readonly Promise: PromiseConstructor;
   /** By the name of the function that they replace, such as `setTimeout` or `Math.random`. */
   readonly functions: Readonly<Record<string, (...args: never[]) => unknown>>;
+  /** What else the process has changed. `swap` puts it in place, and the next call takes it back. */
+  readonly properties: { swap(): void };
   /** Called if the process's code starts work on the real event loop. It must not throw. */
   onRealWork(...args: Parameters<RealWorkListener>): void;
 }
@@ -96,6 +98,7 @@ export function switchGlobals(next: ProcessGlobals | null): ProcessGlobals | nul
   const previous = state.active;
   if (next === previous) return previous;
   if (previous === null) state.hostPromise = globalThis.Promise;
+  else previous.properties.swap();
   if (next !== null && state.scope !== null && state.scope.watch === undefined) {
     state.scope.watch = new RealWorkWatch(() => state.active && state.active.onRealWork.bind(state.active));
     state.scope.undo.push(state.scope.watch.stop, ...alsoReplaced.map((each) => intercept(each, 'allow')));
@@ -103,6 +106,7 @@ export function switchGlobals(next: ProcessGlobals | null): ProcessGlobals | nul
   state.scope?.watch?.flush();
   state.active = next;
   globalThis.Promise = next === null ? state.hostPromise : next.Promise;
+  next?.properties.swap();
   return previous;
 }
 

@@ -21,6 +21,7 @@ import { asyncHelpersKey } from '../standard_globals.ts';
 import { AsyncContext } from './async_context.ts';
 import { installAsyncHelpers } from './async_functions.ts';
 import { type GlobalsHost, globalsOf } from './globals.ts';
+import { OwnProperties } from './own_properties.ts';
 import { createPromise } from './promise.ts';
 import type { StormGuard } from './storm_guard.ts';
 
@@ -64,6 +65,7 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   readonly Promise = ProgramPromise;
   readonly host: ProcessHost;
   readonly context = new AsyncContext();
+  readonly properties = new OwnProperties();
   /** When the process started, on its machine's monotonic clock. */
   readonly startedNs: number;
   private readonly storms: StormGuard;

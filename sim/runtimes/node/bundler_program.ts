@@ -53,6 +53,7 @@ function linkImports(build: PluginBuild, unbundled: readonly string[]): void {
     { filter: /^[\w@#]/, namespace: 'file' },
     async ({ path: name, importer, kind, resolveDir, pluginData }) => {
       if (pluginData === 'nested' || /^detcd(?:\/|$)/.test(name)) return null;
+      if (/^(?:node:)?process$/.test(name)) return generated(name, 'module.exports = globalThis.process;');
       if (isBuiltin(name)) return generated(name, `module.exports = __detcdHost.builtin(${quoted(name)});`);
       const { path } = await build.resolve(name, { kind, resolveDir, pluginData: 'nested' });
       const owner = packageAt(path);

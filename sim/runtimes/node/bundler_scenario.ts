@@ -24,6 +24,10 @@ export const hooksAndMocks: readonly string[] = [
   'mock',
 ];
 
+/** They hide the globals of these names from a program's modules (load/program_globals.ts). */
+const programParameters =
+  '__detcdHost, globalThis = __detcdHost.createGlobal(), { global, process } = globalThis';
+
 /** The settings that depend on how an earlier attempt to bundle the file has failed. */
 export interface BundleAttempt {
   /** Whether the modules may have a top-level await. The bundle's function then returns a promise. */
@@ -58,7 +62,7 @@ export function scenarioOptions(
     define: { 'import.meta': '__detcdMeta' },
     sourceRoot: new URL('.', url).href,
     banner: {
-      js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default ${isAsync ? 'async ' : ''}function (${target === 'program' ? '__detcdHost' : ''}) { let __detcdExports;`,
+      js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default ${isAsync ? 'async ' : ''}function (${target === 'program' ? programParameters : ''}) { let __detcdExports;`,
     },
     footer: { js: 'return __detcdExports; }' },
     plugins: [

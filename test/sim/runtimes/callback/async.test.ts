@@ -2,6 +2,7 @@
  * Callback programs with promises, global timers and packages. order.test.ts compares their order with
  * Node's.
  */
+import { execFileSync } from 'node:child_process';
 import { pbkdf2, pbkdf2Sync } from 'node:crypto';
 import { stat } from 'node:fs';
 import { gzip, gzipSync } from 'node:zlib';
@@ -12,11 +13,20 @@ import { runScenario } from '../../../../sim/run/run.ts';
 import { withoutBaseline } from '../../run/support.ts';
 import { projectRunner } from './from_file.ts';
 
+const globalsOfNode = execFileSync(process.execPath, ['--input-type=module'], {
+  input: 'console.log(Object.getOwnPropertyNames(globalThis).join())',
+  encoding: 'utf8',
+})
+  .trim()
+  .split(',');
+
 const main = `import { callback, openRecordLog } from 'detcd';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes, randomInt } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import fs, { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import imported from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { counter, now, viaGlobal } from 'modern';
@@ -26,6 +36,7 @@ import { unbundlable } from 'unbundlable';
 
 const fixture = readFileSync(new URL('package.json', import.meta.url), 'utf8');
 fs.close(fs.openSync(new URL('package.json', import.meta.url)), () => {});
+const stored = (globalThis[Symbol.for('stored')] ??= []);
 const programs = {
   async boot({ log, sleep, disk, nowMs }) {
     const startMs = nowMs();
@@ -47,9 +58,25 @@ const programs = {
     log([await counter(), await legacy(), await viaGlobal(), now() === Date.now(), fixture].join());
     return {};
   },
+  globals({ log }) {
+    globalThis.boots = (globalThis.boots ?? 0) + 1;
+    boots++;
+    stored.push('entry');
+    process.on('SIGUSR2', () => log('listener'));
+    imported.emit('SIGUSR2');
+    process.env.DETCD_BOOTS = (process.env.DETCD_BOOTS ?? '') + 'x';
+    const required = createRequire(import.meta.url)('./required.cjs');
+    setTimeout(() => log([boots, global.boots, stored, process.env.DETCD_BOOTS, ++required.count].join()), 1);
+    return {};
+  },
+  hiddenGlobals({ log }) {
+    const names = ${JSON.stringify(globalsOfNode)};
+    log(names.filter((name) => !(name in globalThis)).join());
+    return {};
+  },
   exit({ log, exit }) {
     void (async () => { await null; exit(); })().catch(() => {});
-    void (async () => { await null; globalThis.ranAfterExit = true; })();
+    void (async () => { await null; Math.ranAfterExit = true; })();
     return {};
   },
   async modules({ log, nowMs }) {
@@ -126,13 +153,14 @@ export default ({ name }) => ({
   *nemesis(nemesis) {
     if (name === 'sync') nemesis.diskFaults(1, { syncError: true });
     yield* nemesis.sleep(300);
-    if (name === 'records' || name === 'packages') yield* nemesis.bounce(1, 100, 'drop');
+    if (['records', 'packages', 'globals'].includes(name)) yield* nemesis.bounce(1, 100, 'drop');
   },
   check: () => forChecks(),
 });`;
 
 const files = {
   'main.mjs': main,
+  'required.cjs': 'exports.count = 0;',
   'node_modules/modern/package.json': '{ "type": "module", "exports": "./index.js" }',
   'node_modules/modern/index.js': `import 'node:net';
     const ready = Promise.resolve();
@@ -165,7 +193,13 @@ it('a program from a file runs its promises, and those of its packages', { tags:
   expect.soft(logsOf('context')).toEqual(['xxxxxxxxx,yyyyyyyyy,undefined']);
   expect.soft(logsOf('handledLater')).toEqual([]);
   run('exit');
-  expect.soft(globalThis).not.toHaveProperty('ranAfterExit');
+  expect.soft(Math).not.toHaveProperty('ranAfterExit');
+  // The second boot sees nothing that the first one has stored, and neither does detcd.
+  expect.soft(logsOf('globals')).toEqual(Array(2).fill(['listener', '2,2,entry,x,1']).flat());
+  expect
+    .soft(['boots' in globalThis, process.listenerCount('SIGUSR2'), process.env['DETCD_BOOTS']])
+    .toEqual([false, 0, undefined]);
+  expect.soft(logsOf('hiddenGlobals')).toEqual(['']);
 
   const [results, drawn] = logsOf('modules');
   expect.soft(results).toBe('event,slept,too,called,TimeoutError,40');
