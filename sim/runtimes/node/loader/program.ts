@@ -315,6 +315,13 @@ export function undiciOf(process: NodeProcess): Undici {
   };
 }
 
+const ownFetches = new WeakMap<NodeProcess, typeof fetch>();
+
+/** Makes a process's `fetch` call this instead of undici. A patched global would cost time at each switch. */
+export function setOwnFetch(process: NodeProcess, own: typeof fetch): void {
+  ownFetches.set(process, own);
+}
+
 /** Replaces the members of `node:http` that lead to Node's own copy of undici. */
 function hideUndiciInHttp(): void {
   const http = requireReal('node:http') as object;
@@ -364,8 +371,10 @@ export function installModules(): void {
     defineGlobal(name, (process) => builtinOf(process, name), Reflect.get(globalThis, name));
   for (const name of fetchGlobals) defineGlobal(name, (process) => process.own(undiciOf)[name]);
   // As in Node, `fetch` is a plain property that mocks can replace, and the first call loads undici.
-  const undici = (): Undici => current().own(undiciOf);
-  replaceMembers(globalThis, { fetch: (...args: Parameters<typeof fetch>) => undici().fetch(...args) });
+  replaceMembers(globalThis, {
+    fetch: (...args: Parameters<typeof fetch>) =>
+      (ownFetches.get(current()) ?? current().own(undiciOf).fetch)(...args),
+  });
   hideUndiciInHttp();
   // Node's undici leaves its connection pool where a program's copy would find it.
   for (const key of Object.getOwnPropertySymbols(globalThis))

@@ -19,9 +19,8 @@ import type { ReadableStreamBYOBRequest } from 'node:stream/web';
 import type { Dispatcher } from 'undici';
 import { allowsBody, encodeRequest, type HttpHead, headerValues } from '../../../protocols/http1.ts';
 import { beginCall, linkToSocket, outcomeOfError } from '../calls.ts';
-import { reachLanguageCore } from '../isolation.ts';
-import { hasGlobalAgent, type Undici, undiciLoaderOf, undiciOf } from '../loader/program.ts';
-import { current, type NodeProcess, replaceMembers } from '../process.ts';
+import { hasGlobalAgent, setOwnFetch, type Undici, undiciLoaderOf, undiciOf } from '../loader/program.ts';
+import { current, type NodeProcess } from '../process.ts';
 import { HttpConnection, type IncomingResponse } from './http_connection.ts';
 import { operationCallsOf } from './operation_calls.ts';
 
@@ -58,14 +57,9 @@ const blockedPortsOf = (process: NodeProcess): ReadonlySet<string> =>
 const responseClassOf = (process: NodeProcess): typeof Response =>
   (process.own(undiciLoaderOf)('lib/web/fetch/response.js') as { Response: typeof Response }).Response;
 
-/** Gives the current process this `fetch`. While `needsUndici` returns true, it takes no shortcut. */
+/** Gives a process this `fetch`. While `needsUndici` returns true, it takes no shortcut. */
 export function installWorkloadFetch(process: NodeProcess, needsUndici = (): boolean => false): void {
-  // This is the process's own patch, with a function of its own, because a program can add properties to it.
-  reachLanguageCore(process);
-  replaceMembers(globalThis, {
-    fetch: (...args: Parameters<typeof fetch>) =>
-      needsUndici() ? process.own(undiciOf).fetch(...args) : workloadFetch(...args),
-  });
+  setOwnFetch(process, (...args) => (needsUndici() ? process.own(undiciOf).fetch : workloadFetch)(...args));
 }
 
 /** Does what the current process's `fetch` would do. */
