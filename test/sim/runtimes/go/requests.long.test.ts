@@ -1,4 +1,5 @@
-/** The requests of HTTP/2 that a Go server never ends, and its heartbeats. */
+/** The requests of HTTP/2 and gRPC that a Go server never ends, and its heartbeats. */
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { openRun, runScenario } from '../../../../sim/run/run.ts';
@@ -20,7 +21,7 @@ import (
 
 func serve(mode string) {
 	start, count := time.Now().Unix(), 0
-	http.HandleFunc("/items", func(w http.ResponseWriter, r *http.Request) {
+	http.HandleFunc("/shop/items", func(w http.ResponseWriter, r *http.Request) {
 		if time.Now().Unix()-start < 1000 {
 			return
 		}
@@ -37,7 +38,7 @@ func serve(mode string) {
 			<-r.Context().Done()
 		}
 	})
-	http.HandleFunc("/watch", func(w http.ResponseWriter, r *http.Request) {
+	http.HandleFunc("/shop/watch", func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
 		<-make(chan int)
 	})
@@ -71,45 +72,110 @@ func main() {
 }
 `;
 
+const grpcSource = `package main
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"time"
+
+	"google.golang.org/grpc"
+)
+
+func main() {
+	start, count := time.Now().Unix(), 0
+	listener, _ := net.Listen("tcp", ":80")
+	grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+		if method, _ := grpc.MethodFromServerStream(stream); method == "/shop/watch" {
+			stream.SendHeader(nil)
+			<-make(chan int)
+		}
+		if time.Now().Unix()-start < 1000 {
+			return nil
+		}
+		if count++; count != 2 {
+			return nil
+		}
+		fmt.Println("hit")
+		switch os.Args[1] {
+		case "blocks":
+			<-make(chan int)
+		case "is slow":
+			time.Sleep(3 * time.Second)
+		case "waits for its context":
+			<-stream.Context().Done()
+		}
+		return nil
+	})).Serve(listener)
+}
+`;
+
+/** Returns a server of grpc-go, in the version that the table of compatible modules has. */
+function grpcProgramOf(mode: string) {
+  const folder = join(import.meta.dirname, '../../../external/go_compatibility/programs');
+  const files = ['go.mod', 'go.sum'].map((name) => [name, readFileSync(join(folder, name), 'utf8')] as const);
+  return go(folderWith({ ...Object.fromEntries(files), 'main.go': grpcSource }), { args: [mode] });
+}
+
 const programOf = (...args: string[]) =>
   go(folderWith({ 'go.mod': 'module example.com/app\ngo 1.27\n', 'main.go': source }), { args });
 
-describe.runIf(hasGo)('a handler of HTTP/2, beside a stream that stays open', () => {
-  const hang = [{ id: 'http/no-hang', fields: { request: 'GET /items' } }];
+const servers = [
+  {
+    name: 'net/http',
+    serverOf: (mode: string) => programOf('serve', mode),
+    headers: {},
+    request: 'GET /shop/items',
+  },
+  {
+    name: 'grpc-go',
+    serverOf: grpcProgramOf,
+    headers: { ':method': 'POST', 'content-type': 'application/grpc' },
+    request: 'POST /shop/items',
+  },
+];
 
-  it.each([
-    ['blocks', 'leaves', hang],
-    ['blocks', 'stays', hang],
-    ['is slow', 'leaves', []],
-    ['is slow', 'stays', []],
-    ['waits for its context', 'leaves', []],
-  ])('that %s, whose client %s', (mode, client, expected) => {
-    const clients = `module.exports = async (client) => {
+describe.runIf(hasGo).each(servers)(
+  'a handler of $name, beside a stream that stays open',
+  ({ serverOf, headers, request }) => {
+    const hang = [{ id: 'http/no-hang', fields: { request } }];
+    const headersOf = (path: string): string => JSON.stringify({ ...headers, ':path': `/shop/${path}` });
+
+    it.each([
+      ['blocks', 'leaves', hang],
+      ['blocks', 'stays', hang],
+      ['is slow', 'leaves', []],
+      ['is slow', 'stays', []],
+      ['waits for its context', 'leaves', []],
+    ])('that %s, whose client %s', (mode, client, expected) => {
+      const clients = `module.exports = async (client) => {
       await client.sleep(50);
       const session = require('http2').connect('http://api');
-      session.request({ ':path': '/watch' }).resume();
+      session.request(${headersOf('watch')}).end().resume();
       for (;; await client.sleep(200))
         await client.operation('get', () => new Promise((resolve, reject) => {
           const options = ${client === 'leaves' ? '{ signal: AbortSignal.timeout(300) }' : '{}'};
-          session.request({ ':path': '/items' }, options).on('error', reject).on('end', resolve).resume();
+          session.request(${headersOf('items')}, options).end().on('error', reject).on('end', resolve).resume();
           setTimeout(reject, 400);
         }));
     };`;
-    const scenario = scenarioOf({
-      machines: { api: programOf('serve', mode) },
-      workload: nodeWorkload(join(project({ 'clients.cjs': clients }), 'clients.cjs')),
-      clients: 1,
-      durationMs: 3000,
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(500);
-        nemesis.clockStep('api', 2e6);
-      },
+      const scenario = scenarioOf({
+        machines: { api: serverOf(mode) },
+        workload: nodeWorkload(join(project({ 'clients.cjs': clients }), 'clients.cjs')),
+        clients: 1,
+        durationMs: 3000,
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(500);
+          nemesis.clockStep('api', 2e6);
+        },
+      });
+      const { info, trace } = runScenario({ scenario, seed: '1' });
+      expect(trace.strings).toContain('hit');
+      expect(info.verdict.violations).toMatchObject(expected);
     });
-    const { info, trace } = runScenario({ scenario, seed: '1' });
-    expect(trace.strings).toContain('hit');
-    expect(info.verdict.violations).toMatchObject(expected);
-  });
-});
+  },
+);
 
 it.runIf(hasGo).each([
   ['pings', true],
