@@ -47,6 +47,24 @@ function aligned(...columns: string[]) {
   };
 }
 
+/** Shows the table of faults on native and on simulated etcd. */
+function outages(command: string): Measurement {
+  return {
+    command,
+    table: aligned(
+      'Experiment',
+      'Failed: native',
+      'upstream',
+      "detcd's",
+      'Time: native',
+      'upstream',
+      "detcd's",
+    ),
+    lines: [/^etcd and clientv3 .*/gm],
+    usesGo: true,
+  };
+}
+
 export const measurements: Record<string, Measurement> = {
   'passing-tests': {
     command: 'npm run bench -- verdict pass',
@@ -89,20 +107,8 @@ export const measurements: Record<string, Measurement> = {
     command: 'npm run bench -- cluster',
     table: aligned('Run', 'Wall seconds', 'CPU seconds', 'Operations', 'Pauses', 'Wall ratio', 'CPU ratio'),
   },
-  outages: {
-    command: 'npm run bench -- outages',
-    table: aligned(
-      'Experiment',
-      'Failed: native',
-      'upstream',
-      "detcd's",
-      'Time: native',
-      'upstream',
-      "detcd's",
-    ),
-    lines: [/^etcd and clientv3 .*/gm],
-    usesGo: true,
-  },
+  outages: outages('npm run bench -- outages'),
+  partitions: outages('npm run bench -- outages --partitions'),
   'trace-size': {
     command: 'npm run bench -- sim',
     table: {

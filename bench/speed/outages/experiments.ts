@@ -11,7 +11,7 @@ export const members = [1, 2, 3];
 
 /** An action on a member, and the time to wait after it. `stop` first waits for the process to exit. */
 export type Step = readonly [
-  action: 'kill' | 'stop' | 'restart' | 'pause' | 'resume' | 'isolate' | 'heal',
+  action: 'kill' | 'stop' | 'restart' | 'pause' | 'resume' | 'isolate' | 'heal' | 'wait',
   member: number,
   waitMs: number,
 ];
@@ -29,14 +29,20 @@ export interface Experiment {
 
 /**
  * An experiment with new clients in each trial, in place of the writes. They either keep leases with a TTL
- * alive, or watch the member that is neither the leader nor the follower, and require a leader.
+ * alive, and start `intervalMs` apart. Or they watch the member that is neither the leader nor the follower,
+ * and require a leader.
  */
 export interface StreamExperiment extends Pick<Experiment, 'name' | 'steps'> {
-  readonly clients: { readonly kind: 'holders'; readonly ttlSeconds: number } | { readonly kind: 'watcher' };
+  readonly clients:
+    | { readonly kind: 'holders'; readonly ttlSeconds: number; readonly intervalMs: number }
+    | { readonly kind: 'watcher' };
 }
 
-/** The holders start one after the other, so that the fault hits them at all points between two renewals. */
-export const holders = { count: 24, intervalMs: 100 };
+export const holderCount = 24;
+
+/** Whether an experiment partitions the network, which natively needs root. */
+export const isPartition = (experiment: Pick<Experiment, 'steps'>): boolean =>
+  experiment.steps(1, 2).some(([action]) => action === 'isolate');
 
 const killFor = (member: number, downMs: number): Step[] => [
   ['kill', member, downMs],
@@ -80,7 +86,7 @@ export const experiments: readonly Experiment[] = [
       ['isolate', follower, 3000],
       ['heal', follower, 0],
     ],
-    backoffMs: 1000,
+    backoffMs: 4000,
   },
   { name: 'Graceful rolling restart', steps: () => members.flatMap(restartGracefully) },
   {
@@ -96,12 +102,22 @@ export const experiments: readonly Experiment[] = [
 export const streamExperiments: readonly StreamExperiment[] = [
   ...[5, 10].map((ttlSeconds): StreamExperiment => ({
     name: `Leases of ${ttlSeconds} s, a follower cut off`,
-    clients: { kind: 'holders', ttlSeconds },
+    // The fault hits them at all points between two renewals.
+    clients: { kind: 'holders', ttlSeconds, intervalMs: 100 },
     steps: (_, follower) => [
       ['isolate', follower, 1000 * ttlSeconds + 1000],
       ['heal', follower, 1000],
     ],
   })),
+  {
+    name: 'Leases of 5 s, the leader cut off',
+    clients: { kind: 'holders', ttlSeconds: 5, intervalMs: 0 },
+    steps: (leader) => [
+      ['wait', leader, 4000],
+      ['isolate', leader, 11_000],
+      ['heal', leader, 1000],
+    ],
+  },
   { name: 'A watch, quorum lost for 6 s', clients: { kind: 'watcher' }, steps: loseQuorum(6000, 0) },
   { name: 'A watch, quorum lost for 2 s', clients: { kind: 'watcher' }, steps: loseQuorum(2000, 3500) },
 ];

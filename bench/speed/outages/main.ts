@@ -10,26 +10,28 @@ import { type MetricRow, tabulateMetrics } from '../../../sim/trace/summary/comp
 import {
   type Experiment,
   experiments,
+  isPartition,
   type StreamExperiment,
   streamExperiments,
   type Trial,
 } from './experiments.ts';
-import { measureNative, measureNativeStreams } from './native.ts';
+import type { Programs } from './native.ts';
 
 const version = 'v3.6.18';
-const clustersAtOnce = 5;
 
 /** A row of the table. */
 type Row = Experiment | StreamExperiment;
 
 const allRows: readonly Row[] = [...experiments, ...streamExperiments];
 
-const usage = `usage: npm run bench -- outages [--trials N] [--only TEXT]...
+const usage = `usage: npm run bench -- outages [--partitions] [--trials N] [--only TEXT]...
 
 Measures what faults cost writes, leases and watches: on etcd ${version} on loopback with the official client,
-on the same release in the simulator, and on detcd's own etcd. It needs Linux, and Go, which builds that
-release twice on the first run. Use an idle machine.
+on the same release in the simulator, and on detcd's own etcd. It needs Go, which builds that release twice
+on the first run. Use an idle machine.
 
+  --partitions  run the partitions, instead of the other faults. They need Linux, nftables and root, and drop
+                packets only inside a network namespace of their own
   --trials N    how often each experiment is repeated (default 7; a median's interval needs 6)
   --only TEXT   run only the experiments whose names contain this text
   NATIVE_ETCD   in the environment: an executable of that release, which saves one build`;
@@ -88,6 +90,20 @@ const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 const printRow = (name: string, cells: readonly string[]): boolean =>
   print(name.padEnd(38) + cells.map((cell) => cell.padStart(22)).join(''));
 
+/** Returns the native trials of each row, by its name. */
+function runNatively(
+  rows: readonly Row[],
+  trials: number,
+  { etcd, client }: Programs,
+): Record<string, Trial[]> {
+  const program = fileURLToPath(new URL('native_rows.ts', import.meta.url));
+  const args = [program, etcd, client, `${trials}`, ...rows.map(({ name }) => name)];
+  const output = rows.some(isPartition)
+    ? execFileSync('unshare', ['--net', process.execPath, ...args])
+    : execFileSync(process.execPath, args);
+  return JSON.parse(output.toString()) as Record<string, Trial[]>;
+}
+
 /** Resolves to the simulated trials of each row, by its name. Each core takes a share of the rows. */
 async function simulate(
   rows: readonly Row[],
@@ -107,6 +123,7 @@ async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       trials: { type: 'string', default: '7' },
+      partitions: { type: 'boolean', default: false },
       only: { type: 'string', multiple: true },
       help: { type: 'boolean' },
     },
@@ -120,16 +137,23 @@ async function main(): Promise<number> {
     process.stderr.write(`--trials: expected a whole number of 1 or more, got "${values.trials}".\n`);
     return 2;
   }
-  const rows = allRows.filter(({ name }) => values.only?.some((text) => name.includes(text)) ?? true);
+  const offered = allRows.filter((row) => isPartition(row) === values.partitions);
+  const rows = offered.filter(({ name }) => values.only?.some((text) => name.includes(text)) ?? true);
   if (rows.length === 0) {
     process.stderr.write(
-      `--only: expected a part of one of these names:\n${allRows.map(({ name }) => `  ${name}\n`).join('')}`,
+      `--only: expected a part of one of these names:\n${offered.map(({ name }) => `  ${name}\n`).join('')}`,
     );
     return 2;
   }
-  if (process.platform !== 'linux' || spawnSync('go', ['version']).status !== 0) {
-    print('skipped: the partitions need Linux, and the official client and upstream etcd need Go.');
+  if (spawnSync('go', ['version']).status !== 0) {
+    print('skipped: the official client and upstream etcd need Go.');
     return 0;
+  }
+  if (values.partitions && spawnSync('unshare', ['--net', 'nft', 'list', 'ruleset']).status !== 0) {
+    process.stderr.write(
+      '--partitions: `unshare --net nft list ruleset` fails. Install nftables, and run as root.\n',
+    );
+    return 2;
   }
   const programs = { etcd: process.env['NATIVE_ETCD'] ?? buildNative(), client: buildClient() };
   if (!execFileSync(programs.etcd, ['--version'], { encoding: 'utf8' }).includes(`: ${version.slice(1)}\n`)) {
@@ -138,16 +162,7 @@ async function main(): Promise<number> {
     );
     return 2;
   }
-  // The native clusters mostly wait, so a few share the machine with each other, but not with a simulation.
-  const natives: Trial[][] = [];
-  const waiting = [...rows.entries()];
-  const runWaiting = async (): Promise<void> => {
-    for (let next = waiting.shift(); next !== undefined; next = waiting.shift())
-      natives[next[0]] = await ('clients' in next[1]
-        ? measureNativeStreams(next[1], trials, programs)
-        : measureNative(next[1], trials, programs));
-  };
-  await Promise.all(Array.from({ length: clustersAtOnce }, runWaiting));
+  const natives = runNatively(rows, trials, programs);
   const simulated = await simulate(rows, trials);
   print(`etcd and clientv3 ${version}, ${trials} trials each; time: the median, in ms (95% interval)`);
   printRow(
@@ -157,8 +172,8 @@ async function main(): Promise<number> {
     ),
   );
   const samples: string[] = [];
-  for (const [at, row] of rows.entries()) {
-    const native = natives[at] ?? [];
+  for (const row of rows) {
+    const native = natives[row.name] ?? [];
     const sides = { native, ...simulated[row.name] };
     const results = Object.values(sides);
     printRow(row.name, [

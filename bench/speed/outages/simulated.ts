@@ -10,7 +10,7 @@ import type { Attempt, OperationFilter } from '../../../sim/trace/availability.t
 import type { Script } from '../../../sim/world/script.ts';
 import {
   type Experiment,
-  holders,
+  holderCount,
   measureTrial,
   members,
   pausesMs,
@@ -47,7 +47,7 @@ function loggedWrites(pinned: boolean): Workload {
 function* perform(nemesis: EtcdNemesis, steps: readonly Step[], exitMsMax: number): Script {
   for (const [action, member, waitMs] of steps) {
     if (action === 'heal') nemesis.heal();
-    else nemesis[action](member);
+    else if (action !== 'wait') nemesis[action](member);
     if (action === 'stop') yield* nemesis.untilDown(member, exitMsMax);
     yield* nemesis.sleep(waitMs);
   }
@@ -94,18 +94,20 @@ export function measureSimulated(experiment: Experiment, trials: number, version
 /** The time into the workload by which n1 leads, and at which the clients of a stream experiment start. */
 const settledMs = 1500;
 
-/** Returns a workload that logs whether its client has lost its key by `endMs`. */
-function holdLease(ttlSeconds: number, endMs: number): Workload {
+type Holders = Extract<StreamExperiment['clients'], { kind: 'holders' }>;
+
+/** Returns a workload that logs whether its client has lost its key by `endMs`, according to `reader`. */
+function holdLease({ ttlSeconds, intervalMs }: Holders, reader: number, endMs: number): Workload {
   return function* (client) {
     const { etcd: api, number } = client;
     const key = bytes(`key${number}`);
     const startNs = yield* api.now();
-    yield* client.sleep(settledMs + (number - 1) * holders.intervalMs);
+    yield* client.sleep(settledMs + (number - 1) * intervalMs);
     const session = yield* openSession(api, ttlSeconds, 2000);
     if (session.status !== 'ok') return;
     if ((yield* api.put(key, key, { lease: session.value.lease })).status !== 'ok') return;
     yield* client.sleep(endMs - ((yield* api.now()) - startNs) / nsPerMs);
-    const got = yield* api.get(key, { endpoint: nodeId(1) });
+    const got = yield* api.get(key, { endpoint: nodeId(reader) });
     if (got.status === 'ok') client.log('result', { hasFailed: got.response.count === 0 });
   };
 }
@@ -134,9 +136,9 @@ export function measureSimulatedStreams(
 ): Trial[] {
   const { clients, name } = experiment;
   const { steps, third } = planTrial(experiment, 1);
-  const total = clients.kind === 'holders' ? holders.count : 1;
+  const total = clients.kind === 'holders' ? holderCount : 1;
   return streamPausesMs(trials).map((pauseMs, at) => {
-    const faultMs = settledMs + total * holders.intervalMs + pauseMs;
+    const faultMs = settledMs + total * (clients.kind === 'holders' ? clients.intervalMs : 100) + pauseMs;
     const endMs = steps.reduce((sum, [, , waitMs]) => sum + waitMs, faultMs);
     let results: readonly Readonly<Record<string, unknown>>[] = [];
     const client = { requireLeader: clients.kind === 'watcher' };
@@ -144,7 +146,7 @@ export function measureSimulatedStreams(
       machines: { etcd: etcd({ client, ...(version !== undefined && { version }) }) },
       clients: total,
       durationMs: endMs + 100,
-      workload: clients.kind === 'holders' ? holdLease(clients.ttlSeconds, endMs) : watchMember(third, endMs),
+      workload: clients.kind === 'holders' ? holdLease(clients, third, endMs) : watchMember(third, endMs),
       *nemesis(nemesis) {
         const startNs = nemesis.nowNs;
         yield* nemesis.moveLeader(1);

@@ -25,8 +25,8 @@ export interface ClusterOptions {
   readonly firstPort?: number;
   /** The executable of the program `etcd` (default: the one on the PATH). */
   readonly etcdPath?: string;
-  /** Returns the URL at which a member listens for the peers that dial `peerUrl` (default: the same). */
-  readonly peerListenerOf?: (peerUrl: string) => Promise<string>;
+  /** Returns the group id of a member's process, which only root can set (default: that of this process). */
+  readonly gidOf?: (member: ClusterMember) => number;
   /** Added to this process's environment. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -56,7 +56,6 @@ export class ClusterMember {
   readonly url: string;
   readonly peerUrl: string;
   readonly directory: string;
-  peerListener: string;
   log = '';
   private readonly options: ClusterOptions;
   private child: ChildProcess | null = null;
@@ -70,7 +69,6 @@ export class ClusterMember {
     this.program = parts.program;
     this.url = parts.url;
     this.peerUrl = parts.peerUrl;
-    this.peerListener = parts.peerUrl;
     this.directory = parts.directory;
     this.options = options;
   }
@@ -81,7 +79,7 @@ export class ClusterMember {
       `--data-dir=${this.directory}`,
       `--listen-client-urls=${this.url}`,
       `--advertise-client-urls=${this.url}`,
-      `--listen-peer-urls=${this.peerListener}`,
+      `--listen-peer-urls=${this.peerUrl}`,
       `--initial-advertise-peer-urls=${this.peerUrl}`,
       `--initial-cluster=${initialCluster}`,
       `--initial-cluster-state=${state}`,
@@ -93,15 +91,12 @@ export class ClusterMember {
         ? [this.options.etcdPath ?? 'etcd', []]
         : [process.execPath, [detcdProgram, 'etcd', 'serve']];
     this.log = '';
-    const child = spawn(program, [...first, ...flags], { stdio: ['ignore', 'ignore', 'pipe'], env });
+    const gid = this.options.gidOf?.(this);
+    const child = spawn(program, [...first, ...flags], { stdio: ['ignore', 'ignore', 'pipe'], env, gid });
     child.on('error', (error) => (this.log += error.message));
     child.stderr?.on('data', (text: Buffer) => (this.log += text.toString()));
     this.child = child;
     this.guard = guardOf(child, '');
-  }
-
-  get pid(): number | undefined {
-    return this.child?.pid;
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -229,7 +224,6 @@ export class Cluster {
       ...this.options,
       args: [...(this.options.args ?? []), ...args],
     });
-    member.peerListener = (await this.options.peerListenerOf?.(peerUrl)) ?? peerUrl;
     this.members.push(member);
     return member;
   }

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,15 +25,18 @@ func holdLeases(endpoints []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	prefix := fmt.Sprint("holder/", os.Getpid(), "/")
+	var started sync.WaitGroup
 	for number := range *holders {
-		next := time.After(*interval)
-		client := connect(endpoints)
-		session, err := concurrency.NewSession(client, concurrency.WithTTL(*ttl))
-		check(err)
-		_, err = client.Put(ctx, fmt.Sprint(prefix, number), "", clientv3.WithLease(session.Lease()))
-		check(err)
-		<-next
+		started.Go(func() {
+			client := connect(endpoints)
+			session, err := concurrency.NewSession(client, concurrency.WithTTL(*ttl))
+			check(err)
+			_, err = client.Put(ctx, fmt.Sprint(prefix, number), "", clientv3.WithLease(session.Lease()))
+			check(err)
+		})
+		time.Sleep(*interval)
 	}
+	started.Wait()
 	fmt.Println("ready")
 	awaitEndOfInput()
 	// The member that was cut off may be slow to respond, so the first of all members' responses counts.
