@@ -133,7 +133,7 @@ export function defineSwarm(command: CliCommand): void {
       `check a scenario's goals once it has N runs; 0: never (default: ${goalRunsDefault}, or ${goalRunsDefault * fullLengthEvery} with short runs)`,
       integer(0, seedsMax),
     )
-    .addOption(sharedOption('run-limit', 'default: 10m'))
+    .addOption(sharedOption('run-limit', 'default: 10m, or 30m for Go packages'))
     .option('--coverage <FILE>', 'write the line coverage of the Node programs, in the lcov format')
     .addOptions([...runOptions('seed'), knownFailuresOption()])
     .verbose('each cause in full, every note, and the metrics')
@@ -256,6 +256,8 @@ const onlyShard: Shard = { number: 1, count: 1 };
 const seedsDefault = 200;
 const seedsMax = 1_000_000_000;
 const runLimitMsDefault = 600_000;
+/** A seed of a Go package may first have to run seed 1 twice, with and without its expensive tests. */
+const goRunLimitMsDefault = 3 * runLimitMsDefault;
 /** The most kinds of failure that a swarm reports before its end. One bug can fail every scenario. */
 const noticesMax = 10;
 
@@ -313,6 +315,7 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
     canaryEvery,
     hasShortRuns,
   };
+  const hasGoTests = chosen.values().some(({ scenario }) => scenario.origin.isGoTest === true);
   const runCount = tried.reduce((sum, [, count]) => sum + count, runs);
   return {
     plan,
@@ -324,7 +327,7 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
     isCatalogue: names.length === 0,
     jobs: Math.min(jobs, Math.ceil(runCount / shard.count)),
     timeMs,
-    runLimitMs: flags.runLimit ?? runLimitMsDefault,
+    runLimitMs: flags.runLimit ?? (hasGoTests ? goRunLimitMsDefault : runLimitMsDefault),
     stopOnFailure,
     resume,
     goalRuns,

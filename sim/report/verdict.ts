@@ -123,12 +123,18 @@ function exercisedLines(exercised: Exercised, shown: number): string[] {
     .map(([label, names]) => `${label}: ${abridge(names, shown)}`);
 }
 
-/** Counts the tests of `tests()` that passed at least once, and all their results. */
+/** Counts the tests of `tests()` that passed at least once, their results, and their seeds if those differ. */
 function testLines(tests: VerdictNotes['tests'], verbose: boolean): string[] {
-  const { passed = [], results = 0, failures = 0 } = tests ?? {};
+  const { passed = [], results = 0, failures = 0, seeds = {} } = tests ?? {};
   if (results === 0) return [];
+  const bySeeds = [...Map.groupBy(Object.keys(seeds), (name) => seeds[name] ?? 0)].sort(([a], [b]) => b - a);
+  const shares = bySeeds.map(([count, names], at) => {
+    const which = at === 0 ? plural(names.length, 'test') : abridge(names, verbose ? Infinity : itemsShown);
+    return `  ${plural(count, 'seed')}: ${which}`;
+  });
   return [
     `tests: ${grouped(passed.length)} passed at least once; ${plural(failures, 'failure')} in ${plural(results, 'result')}`,
+    ...(shares.length > 1 ? shares : []),
     ...(verbose ? passed : []).map((name) => `    ${name}`),
   ];
 }

@@ -87,7 +87,7 @@ export function runToEnd(run: Run, request: RunRequest, onProgress?: ProgressLis
  */
 export function openRun(request: RunRequest): Run {
   const { scenario, failure, capture, console } = request;
-  const baselineFor = (user?: World): Baseline | undefined => baselineOf(request, user);
+  const baselineFor: BaselineFinder = (user, leftOutTests) => baselineOf(request, user, leftOutTests);
   const baseline = replacementOf(request);
   if (baseline === undefined) return startRun(withSingleFault(request), baselineFor);
   const shown = { failure: failure ?? baseline.failure, console, ...(capture && { capture }) };
@@ -335,15 +335,23 @@ function startRun(request: RunRequest, baselineFor: BaselineFinder, changes?: ob
 // --- The runs without faults on which a request depends
 
 /** Returns the baseline of a run, if its scenario has one. See `findBaseline`. */
-export function baselineOf(request: RunRequest, user?: World): Baseline | undefined {
+export function baselineOf(
+  request: RunRequest,
+  user?: World,
+  leftOutTests?: RunRequest['leftOutTests'],
+): Baseline | undefined {
+  const inputs = {
+    scenario: request.scenario,
+    ...baselineInputsOf(request),
+    ...(leftOutTests && { leftOutTests }),
+  };
   const simulate = () => {
     const withoutProperties = { always: {}, sometimes: {} };
-    const inputs = { scenario: request.scenario, ...baselineInputsOf(request) };
     const run = startRun(inputs, () => undefined, withoutProperties);
     return { result: run.closeAsBaseline(), world: run.world };
   };
   // It may be needed in the middle of another run, whose clock is virtual.
-  return withoutGuard(() => findBaseline(request, simulate, user));
+  return withoutGuard(() => findBaseline(inputs, simulate, user));
 }
 
 /** Returns the baseline that has not passed, if it takes the place of this run. */

@@ -142,6 +142,7 @@ export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
     ),
     operations,
     tests: run.program?.activity?.().tests ?? [],
+    testWork: run.program?.testWork?.() ?? [],
   };
 }
 

@@ -32,6 +32,7 @@ import { type CheckReport, instanceSchema, type ServiceInstance } from '../scena
 import { KnownFailures } from '../verdict/known_failures.ts';
 import { reportDeclared, watchInvariant } from '../verdict/properties_hold.ts';
 import type { Baseline } from '../verdict/works_without_faults.ts';
+import type { TestName } from '../workload/test_runner.ts';
 import { OpenRequests } from '../normal/open_requests.ts';
 import { type ClientPool, ScriptClients } from '../workload/clients.ts';
 import { DrawnInput } from '../workload/input.ts';
@@ -47,7 +48,7 @@ export interface RunningService extends ServiceGroup {
 }
 
 /** Returns the scenario's baseline, if it has one. The files that it has read become inputs of `user`. */
-export type BaselineFinder = (user: World) => Baseline | undefined;
+export type BaselineFinder = (user: World, leftOutTests?: readonly TestName[]) => Baseline | undefined;
 
 /** The parts of one run, and the facts that one phase leaves for a later one. */
 export class RunParts {
@@ -183,7 +184,7 @@ export class RunParts {
       operationKind,
       injectsFaults: injectsFaults(scenario),
     };
-    const { onTestOutput } = request;
+    const { onTestOutput, leftOutTests } = request;
     const seed = baseSeedOf(request.seed);
     const { recovery } = this;
     const isServing = (client: number): boolean =>
@@ -195,7 +196,8 @@ export class RunParts {
       settings,
       onTestOutput,
       isServing,
-      baseline: () => this.baseline,
+      baseline: (without?: readonly TestName[]) => (without ? baselineFor(world, without) : this.baseline),
+      leftOutTests,
     };
     const program = typeof scenario.workload === 'object' ? scenario.workload.create(context) : undefined;
     this.program = program;

@@ -8,6 +8,7 @@ import type { FailureSelector } from '../../trace/failure.ts';
 import type { ServiceGroup } from '../scenario/layout.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { RunParameters } from '../scenario/service.ts';
+import type { TestName } from '../workload/test_runner.ts';
 
 /** Everything that a run is a function of, besides the build. */
 export interface RunRequest extends RunParameters {
@@ -16,6 +17,8 @@ export interface RunRequest extends RunParameters {
   readonly faultSchedule?: readonly ScheduledFault[];
   /** The fault to inject instead of running the nemesis (default: the one that the seed names, if any). */
   readonly singleFault?: SingleFault | undefined;
+  /** The tests to leave out (default: those that are too expensive for the seed). */
+  readonly leftOutTests?: readonly TestName[];
   /** The violation to list first if it occurs (default: the root cause). It does not change the run. */
   readonly failure?: FailureSelector | undefined;
   /** Gives the world a recorder, with or without source lines (default: none). It does not change the run. */

@@ -12,7 +12,7 @@
  */
 import type { SiteSurvey } from '../../faults/strategies/single_faults.ts';
 import { messageOf, msg } from '../../base/message.ts';
-import type { KindOutcomes, TestFileActivity } from '../../trace/activity.ts';
+import type { KindOutcomes } from '../../trace/activity.ts';
 import { type FailureSelector, selectorOf } from '../../trace/failure.ts';
 import type { Violation } from '../../trace/violation.ts';
 import type { KindClassifier } from '../activity/operation_kinds.ts';
@@ -23,6 +23,8 @@ import type { NormalTraffic } from '../normal/traffic.ts';
 import { originOf } from '../scenario/origin.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { RunParameters } from '../scenario/service.ts';
+import type { TestName } from '../workload/test_runner.ts';
+import type { BaselineTests } from '../workload/workload_program.ts';
 import type { World } from '../world/world.ts';
 import { rootCauseFirst } from './root_cause.ts';
 import { findFailedKinds, operationsSucceed } from './tested_something.ts';
@@ -35,8 +37,7 @@ export interface Survey {
 }
 
 /** The behaviour of a scenario without faults. */
-export interface Baseline extends Survey {
-  readonly passed: boolean;
+export interface Baseline extends Survey, BaselineTests {
   /** The violation that has made it fail. */
   readonly failure: FailureSelector | undefined;
   readonly lengthNs: number;
@@ -50,7 +51,6 @@ export interface Baseline extends Survey {
   /** By kind. Null for a kind that was never served. */
   readonly outcomes: ReadonlyMap<string, NormalOutcomes | null>;
   readonly operations: readonly KindOutcomes[];
-  readonly tests: readonly TestFileActivity[];
 }
 
 /** The inputs of a run that its baseline shares. */
@@ -96,13 +96,21 @@ export function baselineInputsOf({ etcd, imported, knownFailures }: SharedInputs
  * each version of the code. The files that the baseline has read become inputs of `user`, if that is given.
  */
 export function findBaseline(
-  request: SharedInputs & { readonly scenario: CompleteScenario },
+  request: SharedInputs & {
+    readonly scenario: CompleteScenario;
+    readonly leftOutTests?: readonly TestName[];
+  },
   simulate: () => { readonly result: Baseline; readonly world: World },
   user?: World,
 ): Baseline | undefined {
-  const { scenario, etcd, imported, knownFailures = [] } = request;
+  const { scenario, etcd, imported, knownFailures = [], leftOutTests } = request;
   if (!hasBaseline(scenario)) return undefined;
-  return cachedRun(scenario, JSON.stringify([etcd, imported?.length, knownFailures]), simulate, user);
+  return cachedRun(
+    scenario,
+    JSON.stringify([etcd, imported?.length, knownFailures, leftOutTests]),
+    simulate,
+    user,
+  );
 }
 
 /** Returns the crash points of this seed's run without faults, cached by its inputs. */

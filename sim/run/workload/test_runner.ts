@@ -26,6 +26,22 @@ export interface FileRequest {
   readonly pauseMs: number;
   /** The tests to leave out, because they have ended in a process that was then cut short (default: none). */
   readonly finished?: readonly string[];
+  /** The top-level tests that this seed does not run (default: none). */
+  readonly leftOut?: readonly string[];
+}
+
+/** A top-level test. The name '' stands for the code around a file's tests. */
+export interface TestName {
+  readonly file: string;
+  readonly name: string;
+}
+
+/** The work of a top-level test in one run, with its subtests and its goroutines. */
+export interface TestWork extends TestName {
+  /** An estimate from counted work, which is the same on every computer. */
+  cpuMs: number;
+  /** Whether it has started a goroutine, other than for a subtest. */
+  hasGoroutines: boolean;
 }
 
 /** Executes test files in one run. */
@@ -35,6 +51,8 @@ export interface TestRunner {
    * the process must go to the listener, and is no violation by itself.
    */
   start(host: ProcessHost, request: FileRequest, listener: TestListener): void;
+  /** Returns the work of the tests so far, if it counts that. */
+  work?(): readonly TestWork[];
   /** Whether a timeout of its own ends a test that hangs (default false). */
   readonly hasTimeout?: boolean;
   /** Describes where the tests of a process wait, just before it is killed because they hang. */

@@ -13,7 +13,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { checkInput } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
-import type { Activity } from '../../trace/activity.ts';
+import type { Activity, TestFileActivity } from '../../trace/activity.ts';
 import type { KeptOperations } from '../../trace/run_info.ts';
 import type { Script } from '../../world/script.ts';
 import {
@@ -28,6 +28,7 @@ import {
 } from './clients.ts';
 import { pacedStartNs } from './pace.ts';
 import { OperationLimit } from './partial_workload.ts';
+import type { TestName, TestWork } from './test_runner.ts';
 import type { ProcessHost } from '../machines/process.ts';
 import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 import { type World } from '../world/world.ts';
@@ -75,8 +76,20 @@ export interface WorkloadContext {
   };
   /** See `OpenRequests.isServing`. The code of a process may call it only after a call of `baseline`. */
   readonly isServing: (client: number) => boolean;
-  /** Returns the baseline, unless this run is the baseline. Do not call it from the code of a process. */
-  readonly baseline: () => { readonly passed: boolean; readonly tests: Activity['tests'] } | undefined;
+  /**
+   * Returns the baseline, or the same run without some tests, unless this run is one of those. Do not call it
+   * from the code of a process.
+   */
+  readonly baseline: (leftOutTests?: readonly TestName[]) => BaselineTests | undefined;
+  /** See `RunRequest.leftOutTests`. */
+  readonly leftOutTests: readonly TestName[] | undefined;
+}
+
+/** The part of a baseline that concerns `tests()`. */
+export interface BaselineTests {
+  readonly passed: boolean;
+  readonly tests: readonly TestFileActivity[];
+  readonly testWork: readonly TestWork[];
 }
 
 /** Executes a workload program in one run. */
@@ -98,6 +111,8 @@ export interface WorkloadRuntime {
   strategies?(nemesis: Nemesis): readonly Strategy[];
   /** Returns its part of the record of what the run exercised. */
   activity?(): Partial<Activity>;
+  /** See `TestRunner.work`. */
+  testWork?(): readonly TestWork[];
   /** Reports the violations that show only at the end of the run. */
   report?(): void;
   /** Releases the runtime's resources outside the simulation. */

@@ -43,7 +43,7 @@ import {
   sdkModule,
   SdkTag,
 } from './antithesis_sdk.ts';
-import { withCallCounter } from './call_counter.ts';
+import { counterVersion, withCallCounter } from './call_counter.ts';
 import {
   type GoPackage,
   hasCgoFile,
@@ -237,7 +237,7 @@ function findOrCompile(
   const settings = runGo(['env', 'GOFLAGS', 'GOEXPERIMENT'], scratch);
   // A go.work can set `godebug`, which is compiled in.
   const workspace = local?.workspace ? [contentHash(hostFiles.bytes(local.workspace))] : [];
-  const tests = local?.tests ? ['tests', local.tests.tags] : [];
+  const tests = local?.tests ? ['tests', counterVersion, local.tests.tags] : [];
   const folder = resolve(cacheFolder ?? scratch, 'go');
   const cached = join(
     folder,

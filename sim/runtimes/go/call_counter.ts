@@ -1,16 +1,23 @@
 /**
  * Makes a WebAssembly module count its function calls, which measures its computing without a real clock. The
- * count is in its memory, and wraps at 32 bits. See section 5 of the WebAssembly specification.
+ * count is in its memory, and wraps at 32 bits. It moves the virtual clock (computing.ts). A second count, of
+ * jumps, has no effect on a run. It estimates a test's CPU time, also in a loop without calls
+ * (test_owners.ts). See section 5 of the WebAssembly specification.
  */
 import assert from 'node:assert';
 
 /** The address of the count. `simCalls` in overlay/points.go has it too. */
 export const callCounterAt = 4096;
+/** The address of the count of jumps, which has 64 bits. */
+export const jumpCounterAt = 4104;
+/** Increase it when a change in this file changes the module. */
+export const counterVersion = 2;
 
 const Section = { custom: 0, code: 10 } as const;
 const Op = { localGet: 0x20, load: 0x28, store: 0x36, const: 0x41, isZero: 0x45, add: 0x6a } as const;
+const Op64 = { load: 0x29, store: 0x37, const: 0x42, add: 0x7c } as const;
 /**
- * The functions that do not count: the runtime's, whose work depends on the state of the heap, those that
+ * The functions whose calls do not count: the runtime's, whose work depends on the state of the heap, those that
  * log, and those without a package, which have calling conventions of their own.
  */
 const uncounted = /^(?:(?:runtime|fmt|log|log_slog|testing)\.|internal_|[^.]*$)/;
@@ -38,6 +45,20 @@ const increment = Buffer.from(
   ].flat(),
 );
 
+/**
+ * WebAssembly has no `goto`, so Go wraps a function's body in one `loop`, and jumps through its head. Before
+ * it, Go may copy the stack pointer to a local, and open a `block`.
+ */
+const loopHeads = ['0340', '02400340', '230021010340', '2300210102400340'].map((hex) =>
+  Buffer.from(hex, 'hex'),
+);
+const jumpIncrement = Buffer.from(
+  [
+    [Op.const, 0, Op.const, 0, Op64.load, 3, ...encode(jumpCounterAt)],
+    [Op64.const, 1, Op64.add, Op64.store, 3, ...encode(jumpCounterAt)],
+  ].flat(),
+);
+
 /** Returns the items of a vector, each of which has `skipped` integers, then its size, and then its bytes. */
 function itemsOf(vector: Buffer, skipped = 0): Buffer[] {
   let [count, at] = decode(vector, 0);
@@ -50,18 +71,24 @@ function itemsOf(vector: Buffer, skipped = 0): Buffer[] {
   return items;
 }
 
-/** Puts `increment` at the start of a function, after the declarations of its locals. */
-function counting(body: Buffer): Buffer {
+/** Puts `increment` after the declarations of a function's locals, and `jumpIncrement` into its loop. */
+function counting(body: Buffer, countsCalls: boolean): Buffer {
   let [groups, first] = decode(body, 0);
   // A group is a count and a type.
   for (; groups > 0; groups--) first = decode(body, first)[1] + 1;
-  return Buffer.concat([body.subarray(0, first), increment, body.subarray(first)]);
+  const head = loopHeads.find((each) => each.equals(body.subarray(first, first + each.length)));
+  return Buffer.concat([
+    body.subarray(0, first),
+    ...(countsCalls ? [increment] : []),
+    ...(head ? [head, jumpIncrement] : []),
+    body.subarray(first + (head?.length ?? 0)),
+  ]);
 }
 
 const withSize = (bytes: Buffer): Buffer[] => [Buffer.from(encode(bytes.length)), bytes];
 
 /**
- * Returns the module with the counter, and without its last section, which must have its functions' names.
+ * Returns the module with the counters, and without its last section, which must have its functions' names.
  */
 export function withCallCounter(module: Buffer): Buffer {
   const sections: { readonly id: number; readonly body: Buffer }[] = [];
@@ -76,7 +103,7 @@ export function withCallCounter(module: Buffer): Buffer {
   const parts = sections.flatMap(({ id, body }) => {
     if (id !== Section.code) return [Buffer.of(id), ...withSize(body)];
     const functions = itemsOf(body).flatMap((each, index) =>
-      withSize(uncounted.test(String(names[index])) ? each : counting(each)),
+      withSize(counting(each, !uncounted.test(String(names[index])))),
     );
     return [Buffer.of(id), ...withSize(Buffer.concat([Buffer.from(encode(names.length)), ...functions]))];
   });

@@ -19,6 +19,7 @@ import { UsageError } from '../../base/input.ts';
 import { declaredNames } from './declarations.ts';
 import { portToLinux } from './linux_library.ts';
 import { editScheduling, type Prologues, schedulingFiles, schedulingPrologues } from './scheduling_edits.ts';
+import { editTestOwners } from './test_owners.ts';
 import type { Toolchain } from './toolchain.ts';
 
 /** The new contents of files, by path. */
@@ -99,12 +100,12 @@ const prologues: Prologues = {
 };
 
 /**
- * Returns the changes to the standard library. Only a user's program needs `reportsPanics`, which reports the
- * panics that it handles. Throws UsageError if a place to edit is missing.
+ * Returns the changes to the standard library. Only with `isUserCode` does it report the panics that a program
+ * handles, and the test of each goroutine. Throws UsageError if a place to edit is missing.
  */
 export function standardOverlay(
   { root, version }: Pick<Toolchain, 'root' | 'version'>,
-  reportsPanics = true,
+  isUserCode = true,
 ): Overlay {
   const overlay: Overlay = new Map();
   const pathOf = (file: string): string => join(root, 'src', file);
@@ -145,10 +146,12 @@ export function standardOverlay(
   edit('runtime/extern.go', /(?<=^const GOOS string = ).*/m, () => '"linux"; const SimGOOS = goos.GOOS');
   edit('runtime/extern.go', /(?<=return frame\.PC, )frame\.File/, (file) => `simCallerFile(${file})`);
   edit('runtime/proc.go', /fn := main_main/, (line) => `simMain(); ${line}`);
-  if (reportsPanics) {
+  if (isUserCode) {
     edit('runtime/panic.go', /p\.recovered = true/, (line) => `simReportPanic(false); ${line}`);
     edit('runtime/proc.go', /^func os_beforeExit\(.*\{/m, (head) => `${head} simReportPanic(true);`);
     overlay.set(pathOf(`runtime/recover_${addedName}`), overlayFile('recover.go'));
+    editTestOwners(edit, (folder, name) => `${folder}/${name}_${addedName}`);
+    overlay.set(pathOf(`runtime/test_owners_${addedName}`), overlayFile('test_owners.go'));
   }
   for (const name of ['lookup', 'listgroups'])
     edit(`os/user/${name}_unix.go`, /os\.Open\(\w+\)/g, (call) => `simOrDefault(${call})`);

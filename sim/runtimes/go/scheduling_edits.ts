@@ -7,7 +7,8 @@
 export type Prologues = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 /** Replaces the matches of `anchor` in a file below GOROOT/src. Throws UsageError if there is none. */
-type Edit = (file: string, anchor: RegExp, replace: (match: string) => string) => void;
+/** Replaces a match in a file of the standard library. */
+export type Edit = (file: string, anchor: RegExp, replace: (match: string) => string) => void;
 
 const each = (names: string, statement: string): Record<string, string> =>
   Object.fromEntries(names.split(' ').map((name) => [name, statement]));

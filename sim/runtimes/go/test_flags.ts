@@ -58,9 +58,9 @@ export function parseTestFlags(call: string, words: readonly string[]): TestFlag
 /** The default of `go test`. With faults, its timer would count among the program's timeouts. */
 export const defaultTimeout = '-test.timeout=10m0s';
 
-/** Returns the arguments of a process that leaves out the `finished` tests. */
-export function binaryArgs({ skip, args }: TestFlags, finished: readonly string[] = []): string[] {
-  const names = finished.filter((name) => !name.includes('/'));
+/** Returns the arguments of a process that leaves out these tests. */
+export function binaryArgs({ skip, args }: TestFlags, leftOut: readonly string[]): string[] {
+  const names = leftOut.filter((name) => !name.includes('/'));
   const patterns = [...names.map((name) => `^${name}$`), ...(skip ? [skip] : [])];
   return [...fixedArgs, ...(patterns.length > 0 ? [`-test.skip=${patterns.join('|')}`] : []), ...args];
 }

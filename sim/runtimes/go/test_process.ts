@@ -101,15 +101,17 @@ export class TestProcess implements ProcessObserver {
       this.handlerCrashes.set(crash, new Set(running));
   }
 
-  /** Reports an exit that the tests' verdicts do not explain. */
-  onExit(code: number, crash: GoCrash | null): void {
+  /** Reports an exit that the verdicts do not explain. `owner` is the test whose goroutine ran last. */
+  onExit(code: number, crash: GoCrash | null, owner: string): void {
     if (crash === null && (code === 0 ? this.open.size === 0 : this.lastFrame === 'FAIL')) return;
     const running = [...this.open.values()].filter(({ isPaused }) => !isPaused);
     const innermost = running.filter((test) => !running.some((each) => isSubtestOf(test, each)));
-    const culprit = this.panicking ?? (innermost.length === 1 ? innermost[0] : undefined);
-    const test = culprit ?? this.outside;
+    // A goroutine can outlive its test, which then fails after its verdict.
+    const isOwned = owner !== '' && (crash === null || !isHang(crash));
+    const starter = isOwned ? (this.open.get(owner) ?? openTest(owner)) : undefined;
+    const culprit = this.panicking ?? starter ?? (innermost.length === 1 ? innermost[0] : undefined);
     const reason =
-      crash === null ? { lines: [`exit status ${code}`, ...test.output] } : this.describeCrash(crash);
+      crash === null ? { lines: [`exit status ${code}`, ...this.current.output] } : this.describeCrash(crash);
     const failure = { ...reason, endsProcess: this.lastFrame === undefined };
     // A test's own panic only fails that test, as when it has ignored an error.
     const isCrash = crash !== null && crash.isMain !== true && this.panicking === undefined && !isHang(crash);
@@ -118,7 +120,7 @@ export class TestProcess implements ProcessObserver {
       const { message, context } = describeCrash(this.host.root, crash);
       this.host.world.report(noFailure, message, context);
     }
-    // Nothing tells which of several parallel tests has ended the process.
+    // Otherwise it is a hang, or a goroutine of `TestMain` that any of the parallel tests may have used.
     const culprits = culprit === undefined ? innermost : [culprit];
     if (culprits.length === 0) this.listener.onFileFailure(failure);
     for (const each of culprits) this.end(each, failure);
@@ -183,11 +185,10 @@ export function describeWaits({ machine }: ProcessHost, module: string): TestFai
   return { lines: [], goroutines: groupGoroutines(all, module), ...(location && { location }) };
 }
 
-/** A test may recover and call `t.FailNow`, as testify's suites do. The old panic is then below `Goexit`. */
+/** Package `testing` prints a verdict from `report`, unless the test is about to end the process. */
 function endsInPanic(callers: readonly string[]): boolean {
-  return (
-    callers.find((name) => name === 'runtime.gopanic' || name === 'runtime.Goexit') === 'runtime.gopanic'
-  );
+  const at = callers.indexOf('testing.(*common).flushToParent');
+  return at >= 0 && callers[at + 1]?.endsWith('.report') === false;
 }
 
 const openTest = (name: string): OpenTest => ({ name, errors: [], output: [], isPaused: false });

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { dirname, join, posix, relative, sep } from 'node:path';
 import { UsageError } from '../../base/input.ts';
 import { tapHttp } from '../../run/machines/http_tap.ts';
-import type { TestRunner, TestSuite } from '../../run/workload/test_runner.ts';
+import type { TestRunner, TestSuite, TestWork } from '../../run/workload/test_runner.ts';
 import type { WorkloadContext } from '../../run/workload/workload_program.ts';
 import { defaultOpenFilesMax } from '../../world/descriptors.ts';
 import { HostCache, hostFiles, inputsOf, lookAgain, recordIn } from '../../host/inputs.ts';
@@ -15,6 +15,7 @@ import { testPreemptionStrategies } from './preemption.ts';
 import { GoRuntime, releaseGoProcesses } from './runtime.ts';
 import { binaryArgs, defaultTimeout, parseTestFlags, type TestFlags } from './test_flags.ts';
 import { TestOutput } from './test_output.ts';
+import { TestOwners } from './test_owners.ts';
 import { describeWaits, TestProcess } from './test_process.ts';
 
 /** Where tests see their module. The names are fixed, so that a run is the same in every checkout. */
@@ -113,13 +114,17 @@ function createRunner(
     const notable = substitutions.filter(({ kind }) => kind !== 'portable');
     for (const warning of describeSubstitutions(name, notable)) world.warn(warning);
   }
+  const work = new Map<string, TestWork>();
   return {
-    start(host, { file: name, finished }, listener) {
+    start(host, { file: name, finished, leftOut = [] }, listener) {
       const build = builds.get(name);
       if (build === undefined || (finished !== undefined && flags.failsFast)) return host.exit(0);
       const { Dir = '', Path = '' } = build.ownModule ?? {};
       const output =
         onTestOutput && new TestOutput(posix.join(Path, name), flags, finished !== undefined, onTestOutput);
+      const owners = new TestOwners(world.scheduler, (test) =>
+        work.getOrInsert(`${name} ${test}`, { file: name, name: test, cpuMs: 0, hasGoroutines: false }),
+      );
       const observer = new TestProcess(host, Path, listener, output);
       const startNs = world.scheduler.nowNs;
       let exitCode: number | undefined;
@@ -130,14 +135,19 @@ function createRunner(
       host.onEnd(() => output?.end(exitCode, world.scheduler.nowNs - startNs));
       new GoRuntime(world, {
         build,
-        args: [...(settings.injectsFaults ? [] : [defaultTimeout]), ...binaryArgs(flags, finished)],
+        args: [
+          ...(settings.injectsFaults ? [] : [defaultTimeout]),
+          ...binaryArgs(flags, [...leftOut, ...(finished ?? [])]),
+        ],
         // overlay/runtime.go reads the last two.
         env: { ...env, ...world.env, PWD: folder, DETCD_MODULE: Path, DETCD_MODULE_DIR: modulePath },
+        imports: (_host, memory) => owners.imports(memory),
         observer,
         onHandlerCrash: (_host, crash) => observer.onHandlerCrash(crash),
-        onExit: (_host, code, crash) => observer.onExit((exitCode = code), crash),
+        onExit: (_host, code, crash) => observer.onExit((exitCode = code), crash, owners.runningTest),
       }).start(host);
     },
+    work: () => [...work.values()],
     hasTimeout: !settings.injectsFaults,
     // All packages are in one module.
     describeHang: (host) => describeWaits(host, [...builds.values()][0]?.ownModule?.Path ?? ''),

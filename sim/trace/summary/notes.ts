@@ -57,6 +57,8 @@ export interface TestTotals {
   /** The number of times that any test ended, and the failures among those. */
   readonly results: number;
   readonly failures: number;
+  /** Without faults: the number of seeds in which each test has run, by `FILE: NAME`. */
+  readonly seeds?: Readonly<Record<string, number>>;
 }
 
 const kindOfStatus = [
@@ -122,7 +124,7 @@ export function notesOf(run: VerdictFacts): VerdictNotes {
     notes: joinEqual(notes).map((note) => ({ ...note, runs: 1 })),
     knownFailures,
     ...(run.activity?.exercised && !isSuiteRun(run.activity) && { exercised: run.activity.exercised }),
-    ...sumTests((run.activity?.tests ?? []).map(totalsOf)),
+    ...sumTests((run.activity?.tests ?? []).map((file) => totalsOf(file, isSuiteRun(run.activity)))),
     ...sumServices(service ? [{ ...service, longestOutage: outage && { ...outage, scenario, seed } }] : []),
   };
 }
@@ -154,8 +156,11 @@ export function sumNotes(all: readonly VerdictNotes[]): VerdictNotes {
   };
 }
 
-function totalsOf({ file, tests }: TestFileActivity): TestTotals {
+function totalsOf({ file, tests }: TestFileActivity, isSuite: boolean): TestTotals {
+  // Subtests may have other names in each seed.
+  const ran = tests.filter(({ name, skipped }) => skipped === undefined && /^[^/]+$/.test(name));
   return {
+    ...(isSuite && { seeds: Object.fromEntries(ran.map(({ name }) => [`${file}: ${name}`, 1])) }),
     passed: tests.filter(({ passed }) => passed > 0).map(({ name }) => `${file}: ${name}`),
     results: sum(tests, 'passed') + sum(tests, 'failed'),
     failures: sum(tests, 'failed'),
@@ -165,7 +170,11 @@ function totalsOf({ file, tests }: TestFileActivity): TestTotals {
 function sumTests(all: readonly TestTotals[]): Pick<VerdictNotes, 'tests'> {
   if (all.length === 0) return {};
   const passed = [...new Set(all.flatMap((each) => each.passed))];
-  return { tests: { passed, results: sum(all, 'results'), failures: sum(all, 'failures') } };
+  const seeds = new Map<string, number>();
+  for (const [test, count] of all.flatMap((each) => Object.entries(each.seeds ?? {})))
+    seeds.set(test, (seeds.get(test) ?? 0) + count);
+  const counts = { results: sum(all, 'results'), failures: sum(all, 'failures') };
+  return { tests: { passed, ...counts, ...(seeds.size > 0 && { seeds: Object.fromEntries(seeds) }) } };
 }
 
 function joinEqual(notes: readonly Note[]): Note[] {

@@ -2,7 +2,7 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { WorkloadPhase } from '../../run/workload/clients.ts';
-import type { TestRunner, TestSuite } from '../../run/workload/test_runner.ts';
+import type { TestRunner, TestSuite, TestWork } from '../../run/workload/test_runner.ts';
 import type { ProgramClient, WorkloadContext } from '../../run/workload/workload_program.ts';
 import { Execution, type Step } from './execution.ts';
 import { forwardLocalhost } from './traffic.ts';
@@ -50,6 +50,10 @@ export class Executor {
   /** Runs the world until the plan has ended. */
   finish(): void {
     if (this.state !== 'done') this.context.world.run(Infinity, () => this.state === 'done');
+  }
+
+  work(): readonly TestWork[] {
+    return this.runner.work?.() ?? [];
   }
 
   report(): void {

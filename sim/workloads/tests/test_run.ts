@@ -16,6 +16,7 @@
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import type { LastingGoal } from '../../run/recovery/goals.ts';
 import type { WorkloadContext } from '../../run/workload/workload_program.ts';
+import { leaveOutExpensiveTests } from './cpu_shares.ts';
 import { type Execution, outsideTests, type Step, type TestResult } from './execution.ts';
 import type { Plan } from './executor.ts';
 import type { TestReport } from './test_report.ts';
@@ -74,12 +75,16 @@ export class TestRun {
     this.repeated = new Set(context.settings.injectsFaults ? this.files : []);
   }
 
-  /** Returns the steps of the run. */
-  *plan(): Plan {
+  /** Returns the steps of the run. With `sharesCpu`, only some seeds run an expensive test. */
+  *plan(sharesCpu: boolean): Plan {
     const { world } = this.context;
     if (!this.context.settings.injectsFaults) {
       const eventsPerTest = world.eventsMax;
-      for (const { file } of this.files) yield* this.executeOnce(file, eventsPerTest);
+      const leftOut = this.context.leftOutTests ?? (sharesCpu ? leaveOutExpensiveTests(this.context) : []);
+      for (const { file } of this.files) {
+        const names = leftOut.flatMap((test) => (test.file === file ? test.name : []));
+        yield* this.executeOnce(file, eventsPerTest, names);
+      }
       return;
     }
     for (const state of this.files) yield* this.execute(state, 0);
@@ -102,8 +107,8 @@ export class TestRun {
     }));
   }
 
-  private *executeOnce(file: string, eventsPerTest: number): Plan {
-    let step: Step = { ...this.commonStep(file), eventsPerTest, recordsTests: true, pauseMs: 1 };
+  private *executeOnce(file: string, eventsPerTest: number, leftOut: readonly string[]): Plan {
+    let step: Step = { ...this.commonStep(file), eventsPerTest, leftOut, recordsTests: true, pauseMs: 1 };
     for (;;) {
       const [{ isCutShort, results }] = yield step;
       const { finished = [] } = step;

@@ -81,14 +81,17 @@ export function tests(patterns: string | readonly string[], options: TestsOption
   );
 }
 
-/** Returns the workload of a command that names Go packages. Throws UsageError. */
+/**
+ * Returns the workload of a command that names Go packages. Throws UsageError. Only its tests share the CPU:
+ * a stored failure of `tests()` does not name its test, so each of its seeds must run all of them.
+ */
 export function goPackageTests({ pattern, goArgs }: GoAddress): WorkloadProgram {
   const paths = new HostPaths(pattern, undefined);
   const suite = recordIn(null, () => goSuite(pattern, paths, [pattern], { goArgs }));
-  return workloadOf(suite, { goArgs });
+  return workloadOf(suite, { goArgs }, { sharesCpu: true });
 }
 
-function workloadOf(suite: TestSuite, options: TestsOptions): WorkloadProgram {
+function workloadOf(suite: TestSuite, options: TestsOptions, { sharesCpu = false } = {}): WorkloadProgram {
   return {
     runtime: 'tests',
     env: suite.env,
@@ -98,7 +101,7 @@ function workloadOf(suite: TestSuite, options: TestsOptions): WorkloadProgram {
     create(context) {
       const report = new TestReport(context);
       const run = new TestRun(context, suite.files, report, options.sideBySide ?? false);
-      const executor = new Executor(context, suite, run.plan());
+      const executor = new Executor(context, suite, run.plan(sharesCpu));
       // A test's own failure is reported when the next test may already run.
       context.world.describeWorkload = (origin) =>
         report.isReporting ? [] : describeRunning(executor.executions, origin);
@@ -117,6 +120,7 @@ function workloadOf(suite: TestSuite, options: TestsOptions): WorkloadProgram {
           report.conclude(executor.executions);
         },
         activity: () => ({ tests: report.activity(executor.executions) }),
+        testWork: () => executor.work(),
         dispose: () => executor.dispose(),
       };
     },

@@ -218,7 +218,7 @@ describe.runIf(hasGo)("a package's tests", () => {
       'Error Panic Recovered Goroutine Goexit Exit Deadlock Hang Pipe',
       'Endless',
     ]);
-    expect(info.verdict.violations.filter(({ cause }) => cause?.['test'] !== '')).toHaveLength(9);
+    expect(info.verdict.violations).toHaveLength(9);
     expect(info.warnings).toMatchObject([{ fields: { test: { fields: { name: 'TestEndless' } } } }]);
   });
 
