@@ -113,7 +113,8 @@ export const streamExperiments: readonly StreamExperiment[] = [
     name: 'Leases of 5 s, the leader cut off',
     clients: { kind: 'holders', ttlSeconds: 5, intervalMs: 0 },
     steps: (leader) => [
-      ['wait', leader, 4000],
+      // They renew every 2 s, so the next renewal usually precedes the election.
+      ['wait', leader, 4500],
       ['isolate', leader, 11_000],
       ['heal', leader, 1000],
     ],
