@@ -1,6 +1,7 @@
 import type { Nemesis } from '../sim/faults/nemesis.ts';
 import type { CompleteScenario } from '../sim/run/scenario/scenario.ts';
 import { injectedBugs } from './bugs/registry.ts';
+import { canaryScenario } from './canary.ts';
 import { challengeScenarios } from './lessons/challenges.ts';
 import { busyCluster, emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { storageScenarios } from './lessons/storage.ts';
@@ -97,6 +98,7 @@ export const builtInScenarios: readonly CompleteScenario[] = [
   ...allScenarios,
   ...unlisted,
   ...upstreamScenarios,
+  ...builtIn([canaryScenario]),
   ...[...studies.values()].flat(),
 ];
 

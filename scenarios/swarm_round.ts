@@ -1,4 +1,5 @@
 /** The order of the default swarm: by what a scenario can find for its CPU time. */
+import { swarmWeights } from './swarm_weights.ts';
 
 const [alone, three] = ['whole-api-alone', 'whole-api'];
 
@@ -23,13 +24,32 @@ const deepest = [
   'late-messages',
 ];
 
-/**
- * Returns one round over the catalogue's scenarios `names`. Upstream etcd is slow, and is checked mostly
- * through its API. So there the whole API gets the first runs, and every second one after them.
- */
+/** Returns one round over the catalogue's scenarios `names`. A scenario is listed once for each of its runs. */
 export function swarmRound(names: readonly string[], isUpstream: boolean): string[] {
+  return isUpstream ? upstreamRound(names) : weightedRound(names);
+}
+
+/**
+ * The round starts with each scenario that has several runs, and spreads their other runs evenly. Those with
+ * one run come within its first three quarters, so that a shorter swarm reaches them too.
+ */
+function weightedRound(names: readonly string[]): string[] {
+  const ordered = [...new Set([...swarmWeights.keys(), ...names])].filter((name) => names.includes(name));
+  const single = ordered.filter((name) => (swarmWeights.get(name) ?? 1) === 1);
+  const runs = ordered.flatMap((name) => {
+    const weight = swarmWeights.get(name) ?? 1;
+    const start = (single.indexOf(name) + 1) / (2 * single.length || 1);
+    return Array.from({ length: weight }, (_, turn) => ({ name, position: start + turn / weight }));
+  });
+  return runs.sort((a, b) => a.position - b.position).map(({ name }) => name);
+}
+
+/**
+ * Upstream etcd is slow, and is checked mostly through its API. So the whole API gets the first runs, and
+ * every second one after them.
+ */
+function upstreamRound(names: readonly string[]): string[] {
   const others = [...new Set([...deepest, ...names])].filter((name) => name !== alone && name !== three);
-  if (!isUpstream) return [alone, three, ...others];
   const opening = [alone, alone, alone, alone, alone, three, three];
   return [...opening, ...others.flatMap((name, at) => [at % 2 === 0 ? alone : three, name])];
 }

@@ -64,6 +64,11 @@ const benchmarks: Record<string, Benchmark> = {
     targets: ['program', 'report'],
     entry: 'bench/bugs/main.ts',
   },
+  weights: {
+    purpose: "the default swarm's weights, from what each scenario finds among random mutants",
+    targets: [],
+    entry: 'bench/mutants/weights.ts',
+  },
   findings: {
     purpose: 'how many seeds of the recorded search for the injected bugs still find their bug',
     targets: [],

@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { manySeedsFlags } from '../../core/host/optimizer.ts';
 import { setActiveTimeout } from '../../sim/pool/worker_pool.ts';
 import { root } from '../../tools/setup.ts';
 import { endingAtExit } from '../speed/verdict/measure.ts';
@@ -23,8 +24,8 @@ export class SimulatorProcess {
       ...options
     } = simulation;
     const isMutated = simulation.library !== undefined;
-    // A mutant may allocate without end.
-    const execArgv = isMutated ? ['--max-old-space-size=1500'] : [];
+    // A mutant may allocate without end. The other flags are those of a swarm.
+    const execArgv = isMutated ? ['--max-old-space-size=1500', ...manySeedsFlags] : [];
     return async (run, cpuSecondsMax) => {
       const child = this.start(checkout, library, execArgv, mutant);
       const response = await this.request(child, { run: { ...options, ...run } }, runMsMax, cpuSecondsMax);

@@ -3,18 +3,29 @@
 /**
  * Counters by mutant id, for the current run: how often the mutated code was reached, how often the mutant
  * might have behaved differently from the original (`differed`), and how often it certainly would have
- * (`surely`).
+ * (`surely`). They count only while no mutant is active.
  */
-export const counts = {
-  reached: new Map<number, number>(),
-  differed: new Map<number, number>(),
-  surely: new Map<number, number>(),
-};
+export const counts = { reached: [] as number[], differed: [] as number[], surely: [] as number[] };
 
-const active = Number(process.env['DETCD_MUTANT']);
+/** The mutant that the process has started with, or -1. */
+const initial = Number(process.env['DETCD_MUTANT']);
+let active = initial;
+/** Ends most endless loops without the loss of the process, and so of its optimized code. */
+let hitsLeft = Infinity;
 
-function count(counted: Map<number, number>, id: number): void {
-  if (active < 0) counted.set(id, (counted.get(id) ?? 0) + 1);
+/** Selects the mutant for the next run. It misses code that runs only while the modules load. */
+export function switchTo(id = initial): void {
+  active = id;
+  hitsLeft = 30_000_000;
+}
+
+function count(counted: number[], id: number): void {
+  if (active < 0) counted[id] = (counted[id] ?? 0) + 1;
+}
+
+function isActive(id: number): boolean {
+  if (id === active && --hitsLeft < 0) throw new Error('the mutant is in an endless loop');
+  return id === active;
 }
 
 const mutation = {
@@ -25,7 +36,7 @@ const mutation = {
   isOn(id: number): boolean {
     count(counts.reached, id);
     count(counts.differed, id);
-    return id === active;
+    return isActive(id);
   },
 
   /**
@@ -39,10 +50,10 @@ const mutation = {
 
   /** For side-effect-free code: evaluates and compares both versions (weak mutation, Howden 1982). */
   choose(id: number, original: unknown, mutated: () => unknown): unknown {
-    if (active >= 0) return id === active ? mutated() : original;
+    if (active >= 0) return isActive(id) ? mutated() : original;
     count(counts.reached, id);
     try {
-      if (counts.differed.has(id) || mutated() !== original) count(counts.differed, id);
+      if (counts.differed[id] !== undefined || mutated() !== original) count(counts.differed, id);
     } catch {
       count(counts.differed, id);
     }

@@ -9,6 +9,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { baselineOf } from '../../sim/run/run.ts';
 import { availableParallelism } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { keepOptimizedCode } from '../../core/host/optimizer.ts';
 import { printError, rewriteLine } from '../../core/host/printing.ts';
 import { version } from '../../core/version.ts';
 import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
@@ -20,6 +21,7 @@ import {
   fullLengthEvery,
   goalRunsDefault,
   runKey,
+  seedsDefault,
   type Shard,
   type SwarmResult,
 } from '../../sim/search/swarm.ts';
@@ -43,7 +45,7 @@ import { addCoverage, formatLcov, nodeCoverageReporter } from '../../sim/files/c
 import type { Coverage } from '../../sim/runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { type LoadedScenario, withVariables } from '../../sim/load/loader.ts';
-import { ConfirmingRunner, failureKey } from '../../sim/pool/swarm_runs.ts';
+import { Confirmations, ConfirmingRunner } from '../../sim/pool/swarm_runs.ts';
 import { collect, reportJson } from '../../sim/report/swarm_report.ts';
 import { formatSwarmReport } from '../../sim/report/swarm_text.ts';
 import { parseShard, readResults, resultsFileName, ResultsWriter } from '../../sim/files/results_files.ts';
@@ -101,7 +103,7 @@ export interface SwarmFlags extends RunFlags, VerboseFlags {
 export function defineSwarm(command: CliCommand): void {
   command
     .explain(
-      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, test files with `simTest`s, or the directories of Go packages, with the flags of go test after `--` (default: all etcd scenarios). Each round runs every scenario. Without SCENARIOS, it starts with the whole API, on one member and then on three, and with --etcd that gets every second run. Without SCENARIOS and --duration, two seeds in three get a short run, with a third of the duration.',
+      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, test files with `simTest`s, or the directories of Go packages, with the flags of go test after `--` (default: all etcd scenarios). Each round runs every scenario. Without SCENARIOS, those that find the most bugs for their CPU time get the most runs, and with --etcd the whole API gets every second run. Without SCENARIOS and --duration, up to two seeds in three get a short run, with a third of the duration.',
     )
     .argument('[SCENARIOS...]')
     .addOptions([
@@ -130,7 +132,7 @@ export function defineSwarm(command: CliCommand): void {
     .option('--no-canary', 'turn the canary off')
     .option(
       '--goal-runs <N>',
-      `check a scenario's goals once it has N runs; 0: never (default: ${goalRunsDefault}, or ${goalRunsDefault * fullLengthEvery} with short runs)`,
+      `check a scenario's goals once it has N runs; 0: never (default: ${goalRunsDefault}, or ${goalRunsDefault * fullLengthEvery} with short runs, for which N/${fullLengthEvery} full runs also suffice)`,
       integer(0, seedsMax),
     )
     .addOption(sharedOption('run-limit', 'default: 10m, or 30m for Go packages'))
@@ -253,12 +255,11 @@ interface ChosenScenario {
 }
 
 const onlyShard: Shard = { number: 1, count: 1 };
-const seedsDefault = 200;
 const seedsMax = 1_000_000_000;
 const runLimitMsDefault = 600_000;
 /** A seed of a Go package may first have to run seed 1 twice, with and without its expensive tests. */
 const goRunLimitMsDefault = 3 * runLimitMsDefault;
-/** The most kinds of failure that a swarm reports before its end. One bug can fail every scenario. */
+/** The most causes that a swarm reports before its end. */
 const noticesMax = 10;
 
 /** Applies the defaults to the flags and loads the scenarios. Throws UsageError. */
@@ -437,17 +438,18 @@ async function runSession(
     { runs: countRemainingRuns(options.plan, results), timeMs: options.timeMs },
     showProgress,
   );
-  const reported = new Map<string, RunFile>();
-  const onConfirmed = (result: SwarmResult, file: RunFile): void => {
-    if (reported.has(failureKey(result)) || reported.size >= noticesMax) return;
-    reported.set(failureKey(result), file);
+  const reported: RunFile[] = [];
+  const confirmations = new Confirmations((result, file) => {
+    if (reported.length >= noticesMax) return;
+    reported.push(file);
     const { scenario } = options.scenarios.get(result.scenario) as ChosenScenario;
     progress.clear();
     saveAtOnce({ scenario }, file, () =>
       failureDirectory(options.file, { ...result, scenario: options.variant?.label ?? result.scenario }),
     );
-  };
-  const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner(onConfirmed));
+  });
+  if (options.scenarios.values().every(({ scenario }) => isBuiltIn(scenario))) keepOptimizedCode();
+  const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner(confirmations));
   const { lcovPath } = options;
   const reportToNode = nodeCoverageReporter();
   let coverage: Coverage = [];
@@ -486,7 +488,7 @@ async function runSession(
   }
   if (lcovPath !== undefined) writeOutput('--coverage', lcovPath, formatLcov(coverage));
   await reportToNode?.(coverage);
-  return { interrupted: stop.requested, confirmed: [...reported.values()] };
+  return { interrupted: stop.requested, confirmed: reported };
 }
 
 function sessionLine(options: SwarmOptions): UnstampedSession {

@@ -5,6 +5,7 @@ import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import {
   brokenResult,
   canary,
+  causeKey,
   resultOf,
   shortDurationMs,
   type SwarmResult,
@@ -18,6 +19,7 @@ import type { RunOptions } from '../trace/run_info.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { verbatim } from '../base/message.ts';
 import { createViolation } from '../trace/violation.ts';
+import { isBuiltIn } from '../run/scenario/origin.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { locate } from '../run/world/location.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
@@ -39,53 +41,75 @@ import { fitsMemory } from '../trace/run_info.ts';
 /** Called with a failure that has recurred, unless its run threw. */
 type OnConfirmed = (result: SwarmResult, file: RunFile) => void;
 
-/** A runner with its own worker thread, which confirms each new kind of failure in another thread. */
-export class ConfirmingRunner implements Runner {
-  private readonly thread = new PoolThread();
-  /** The failures that have recurred in a new thread, by scenario and signature. */
-  private readonly confirmed = new Set<string>();
-  private readonly onConfirmed: OnConfirmed | undefined;
+/** The state that the runners of one swarm share, so that they confirm each cause once. */
+export class Confirmations {
+  /** By `causeKey`: whether a failure has recurred in a new thread. */
+  readonly byCause = new Map<string, Promise<boolean>>();
+  readonly onConfirmed: OnConfirmed | undefined;
 
   constructor(onConfirmed?: OnConfirmed) {
     this.onConfirmed = onConfirmed;
   }
+}
+
+/** A runner with its own worker thread, which confirms each new cause of failure in another thread. */
+export class ConfirmingRunner implements Runner {
+  private readonly thread = new PoolThread();
+  private readonly confirmations: Confirmations;
+
+  constructor(confirmations = new Confirmations()) {
+    this.confirmations = confirmations;
+  }
 
   /**
-   * Executes a run. If it fails in a way that has not been confirmed yet, repeats it in a new thread. If the
+   * Executes a run. If it fails by a cause that has not been confirmed yet, repeats it in a new thread. If the
    * failure does not recur there, then an earlier run of this thread caused it, or the scenario is not
    * deterministic.
    */
   async run(job: SeedJob, limitMs: number): Promise<RunOutcome> {
-    const { run } = job;
     const first = await this.thread.run(job, limitMs);
     if (first.kind === 'result' && first.output !== undefined) printError(first.output);
-    if (first.kind === 'lost' || first.result.passed || run.canary || lackedMemory(first.result))
+    if (first.kind === 'lost' || first.result.passed || job.run.canary || lackedMemory(first.result))
       return first;
-    const key = failureKey(first.result);
-    if (this.confirmed.has(key)) return first;
+    const { result } = first;
+    const { byCause } = this.confirmations;
+    const key = causeKey(result, isBuiltIn(job.scenario));
+    // Another runner may be confirming this cause. If it cannot, this run needs its own repetition.
+    const earlier = byCause.get(key) ?? Promise.resolve(false);
+    const repeated = earlier.then((isConfirmed) => isConfirmed || this.confirm(job, result, limitMs));
+    byCause.set(
+      key,
+      repeated.then(
+        (outcome) => outcome === true,
+        () => false,
+      ),
+    );
+    const outcome = await repeated;
+    return typeof outcome === 'boolean' ? first : outcome;
+  }
+
+  /** Returns true if the failure recurs, false if that is unknown, or else the outcome that replaces it. */
+  private async confirm(job: SeedJob, first: SwarmResult, limitMs: number): Promise<boolean | RunOutcome> {
+    const { onConfirmed } = this.confirmations;
     // Keep the first thread, because a new one needs many runs to become as fast.
     const fresh = new PoolThread();
     const second = await fresh.run(
-      { ...job, keepsTrace: this.onConfirmed !== undefined, hasCoverage: false },
+      { ...job, keepsTrace: onConfirmed !== undefined, hasCoverage: false },
       limitMs,
     );
     await fresh.stop();
-    if (second.kind === 'lost' || second.result.outcome === 'internal') return second;
-    if (lackedMemory(second.result)) return first;
-    if (second.result.digest === first.result.digest && failureKey(second.result) === key) {
-      this.confirmed.add(key);
+    if (second.kind === 'lost') return second;
+    if (second.result.outcome === 'internal' && signatureOf(second.result) !== signatureOf(first))
+      return second;
+    if (lackedMemory(second.result)) return false;
+    if (second.result.digest === first.digest && signatureOf(second.result) === signatureOf(first)) {
       if (second.bytes !== undefined)
-        this.onConfirmed?.(first.result, withFigures(decodeRunFile(second.bytes), new FaultRegistry()));
-      return first;
+        onConfirmed?.(first, withFigures(decodeRunFile(second.bytes), new FaultRegistry()));
+      return true;
     }
     await this.stop();
-    return {
-      kind: 'result',
-      result: brokenResult(run, first.result, notReproducible(run.seed), {
-        wallMs: first.result.wallMs,
-        endedMs: 0,
-      }),
-    };
+    const timing = { wallMs: first.wallMs, endedMs: 0 };
+    return { kind: 'result', result: brokenResult(job.run, first, notReproducible(job.run.seed), timing) };
   }
 
   stop(): Promise<void> {
@@ -95,10 +119,7 @@ export class ConfirmingRunner implements Runner {
 
 const lackedMemory = ({ checked }: SwarmResult): boolean => checked?.includes(fitsMemory.id) === true;
 
-/** Equal for failures of the same kind. */
-export function failureKey({ scenario, failures }: SwarmResult): string {
-  return `${scenario} ${failures[0]?.signature ?? ''}`;
-}
+const signatureOf = ({ failures }: SwarmResult): string | undefined => failures[0]?.signature;
 
 interface RunOneOptions extends Pick<RunRequest, 'console'>, Pick<SeedJob, 'isSingleRun'> {
   /** Called with the run if it finishes. */

@@ -100,7 +100,15 @@ export function collect(
   const isCatalogue = files.every(({ sessions }) => sessions.every((session) => session.isCatalogue));
   const isUncounted = (run: SwarmResult): boolean =>
     isCatalogue && run.passed && lostSubject([run]).length > 0;
-  const counted = tally(all.filter((run) => !isUncounted(run)));
+  const hasShortRuns = isCatalogue && files.every(({ sessions }) => sessions[0]?.durationMs === undefined);
+  const durationsMs = Object.entries(defaults).map(([name, { durationMs }]) => [name, durationMs] as const);
+  const counted = tally(
+    all.filter((run) => !isUncounted(run)),
+    {
+      builtIn: seen.difference(new Set(Object.keys(sources))),
+      ...(hasShortRuns && { fullDurationsMs: new Map(durationsMs) }),
+    },
+  );
   const notApplicable = [...Map.groupBy(all.filter(isUncounted), ({ scenario }) => scenario)].flatMap(
     ([scenario, own]) => lostSubject(own).map((reason) => ({ ...reason, scenario, runs: own.length })),
   );

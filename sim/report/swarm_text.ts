@@ -103,7 +103,7 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
     ...shown.flatMap((group) => {
       const prefix = `  ${grouped(group.runs.length).padStart(width)}x  `;
       const indent = ' '.repeat(prefix.length);
-      const below = [...otherMessagesOf(group), ...(verbose ? detailsOf(group) : [])];
+      const below = [...scenariosOf(group), ...otherMessagesOf(group), ...(verbose ? detailsOf(group) : [])];
       const { pattern, entries = pattern ? [pattern] : [] } = group.example;
       return [
         ...hanging(prefix, formatStatement(group.example, group.example.headline)),
@@ -121,19 +121,37 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
   ];
 }
 
+/** Names the scenarios that a cause has failed, if there are several. The command names only one. */
+function scenariosOf({ runs }: FailureGroup): string[] {
+  return spansScenarios(runs) ? [`in ${abridge(runs.map(({ scenario }) => scenario))}`] : [];
+}
+
+const spansScenarios = (runs: FailureGroup['runs']): boolean =>
+  runs.some(({ scenario }) => scenario !== runs[0].scenario);
+
 /**
  * Returns a few messages that differ from the example's. Without a headline or a source line, only its
- * message tells one bug from another, as with the strings that one check returns.
+ * message tells one bug from another, as with the strings that one check returns. All panics have one
+ * headline, so the same holds for them once they span scenarios.
  */
 function otherMessagesOf({ example, runs }: FailureGroup): string[] {
-  if (example.headline !== undefined || example.location !== undefined) return [];
-  const messages = new Set(runs.flatMap(({ failures }) => failures[0]?.message ?? []));
-  messages.delete(example.message);
-  return [...messages].slice(0, otherMessagesShown).map((message) => `also: ${message.split('\n')[0]}`);
+  const mayHidePanics = example.subject?.kind === 'panic' && spansScenarios(runs);
+  if ((example.headline !== undefined && !mayHidePanics) || example.location !== undefined) return [];
+  // One assertion panics with other members and indexes in each run.
+  const keyOf = (message: string): string => (mayHidePanics ? message.replaceAll(/\d+/g, '') : message);
+  const messages = Map.groupBy(
+    runs.flatMap(({ failures }) => failures[0]?.message ?? []),
+    keyOf,
+  );
+  messages.delete(keyOf(example.message));
+  return [...messages.values()]
+    .slice(0, otherMessagesShown)
+    .map(([message]) => `also: ${message.split('\n')[0]}`);
 }
 
 function detailsOf({ example, runs }: FailureGroup): string[] {
-  const seeds = runs.map(({ seed }) => seed);
+  const isShared = spansScenarios(runs);
+  const seeds = runs.map(({ scenario, seed }) => (isShared ? `${seed} of ${scenario}` : seed));
   return [
     example.message,
     ...example.details.map(({ message }) => message),

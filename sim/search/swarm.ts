@@ -1,5 +1,5 @@
 /**
- * Plans a swarm's runs and aggregates their results. Failures are grouped by `failureSignature`.
+ * Plans a swarm's runs and aggregates their results. Failures are grouped by `causeKey`.
  *
  * Some runs are canaries, which have an injected bug. If no canary fails, the swarm itself is broken.
  */
@@ -29,7 +29,7 @@ export interface SwarmPlan {
   readonly shard: Shard;
   /** One canary is added for this many ordinary runs, counted across all shards. 0 disables canaries. */
   readonly canaryEvery: number;
-  /** Whether only every `fullLengthEvery`th seed has the scenario's full duration (default false). */
+  /** Whether most runs are short (default false). See `ordinaryRun`. */
   readonly hasShortRuns?: boolean;
   /** By scenario: the number of the first seed's single faults, which come before `runs` (default: none). */
   readonly singleFaults?: Readonly<Record<string, number>>;
@@ -65,20 +65,27 @@ export function shortDurationMs(durationMs: number): number {
 }
 
 /**
- * The canary's injected bug, and a scenario that reliably detects it (measured: 20 of 20 seeds). The idea
- * comes from TigerBeetle's fuzzing fleet.
+ * The canary's injected bug, its scenario (scenarios/canary.ts), and the checks that must all detect it: an
+ * invariant and the history's check. The idea comes from TigerBeetle's fuzzing fleet.
  */
-export const canary = { bug: 'respond-before-fsync', scenario: 'power-failure' } as const;
+export const canary = {
+  bug: 'respond-before-fsync',
+  scenario: 'swarm-canary',
+  checks: ['raft/commit-quorum', 'history/linearizability'],
+} as const;
 
 /** The default number of ordinary runs per canary. */
 export const canaryInterval = 20;
+
+/** The runs of a swarm without `--seeds` or `--time`. */
+export const seedsDefault = 200;
 
 /** Swarms of at least this many runs have canaries by default. */
 export const canaryRunsMin = 200;
 
 /**
- * Yields the runs of one shard, which is one machine's part of the plan. A round runs each scenario once, and
- * the next round uses the next seed. Runs and canaries are dealt to the shards in turn, like cards. Each
+ * Yields the runs of one shard, which is one machine's part of the plan. A round runs each listed scenario,
+ * and the next round uses the next seeds. Runs and canaries are dealt to the shards in turn, like cards. Each
  * round starts dealing one shard later, so that every shard covers all scenarios.
  */
 export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined> {
@@ -126,8 +133,10 @@ function ordinaryRun(
   const scenario = scenarios[position] as string;
   const countIn = (names: readonly string[]): number => names.filter((name) => name === scenario).length;
   const seed = firstSeed + round * countIn(scenarios) + countIn(scenarios.slice(0, position));
-  // Short runs try more seeds in the same time. Some bugs need a long run, so every few seeds get one.
-  const isShort = hasShortRuns && seed % fullLengthEvery !== 0;
+  // Short runs try more seeds in the same time. Some bugs and goals need a long run, so every few seeds get
+  // one. After the first round, a scenario with fewer turns than that still gets one in every round.
+  const fullEvery = round === 0 ? fullLengthEvery : Math.min(fullLengthEvery, countIn(scenarios));
+  const isShort = hasShortRuns && seed % fullEvery !== 0;
   return { scenario, seed: String(seed), canary: false, ...(isShort && { isShort }) };
 }
 
@@ -170,7 +179,7 @@ export interface SwarmResult extends RunResult {
 }
 
 interface Failure extends Violation {
-  /** Failures are grouped by this key, which is derived from `failureSignature`. */
+  /** Identifies the failure within its scenario. It is derived from `failureSignature`. */
   readonly signature: string;
   /** The pattern for a known failure. It is made by the run's thread, which can read the source. */
   readonly pattern?: FailurePattern;
@@ -345,13 +354,14 @@ export interface GoalTally {
   /** The number of runs that reached the goal, out of the `of` runs that finished. */
   readonly reached: number;
   readonly of: number;
+  /** The number of those that had the full duration. Absent if none had, or the swarm has no short runs. */
+  readonly ofFull?: number;
   /** Set if no run has to reach it. */
   readonly isOptional?: true;
 }
 
 export interface FailureGroup {
-  readonly signature: string;
-  /** The failure of the group's first run, ordered by scenario and seed. */
+  /** The failure of the group's first run: the one with the lowest seed, and then with the least work. */
   readonly example: Failure;
   readonly runs: readonly [SwarmResult, ...SwarmResult[]];
 }
@@ -368,8 +378,16 @@ export interface Disagreement {
   readonly digests: readonly string[];
 }
 
+/** The facts about a swarm's scenarios that their results lack. */
+interface TallyContext {
+  /** The names of the built-in scenarios (default: none). */
+  readonly builtIn?: ReadonlySet<string>;
+  /** By scenario name: its own duration. Only for a swarm with short runs. */
+  readonly fullDurationsMs?: ReadonlyMap<string, number>;
+}
+
 /** Aggregates results given in any order. A repeated run counts once. */
-export function tally(results: readonly SwarmResult[]): SwarmTally {
+export function tally(results: readonly SwarmResult[], context: TallyContext = {}): SwarmTally {
   const byRun = [...Map.groupBy(results.toSorted(compareResults), runKeyWithSettings).values()];
   // If a repeated run both passed and failed, keep the failure.
   const once = byRun.map((repetitions) => repetitions.find(({ passed }) => !passed) ?? repetitions[0]);
@@ -381,18 +399,24 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
     failedRuns: runs.filter(({ passed }) => !passed).length,
     virtualNs: sum(runs, ({ virtualNs }) => virtualNs),
     traceEvents: sum(runs, ({ traceEvents }) => traceEvents),
-    scenarios: tallyScenarios(runs),
-    groups: groupFailures(runs),
+    scenarios: tallyScenarios(runs, context),
+    groups: groupFailures(runs, context),
     faults: sumCounts(runs.map(({ faults }) => faults)),
     failpoints: sumCounts(runs.map(({ failpoints }) => failpoints ?? {})),
     canary: {
       bug: canary.bug,
       runs: canaries.length,
-      // A canary that threw has no digest, and has not detected the bug.
-      found: canaries.filter(({ passed, digest }) => !passed && digest !== null).length,
+      found: canaries.filter(isDetected).length,
     },
     disagreements: byRun.map(findDisagreement).filter((each) => each !== undefined),
   };
+}
+
+function isDetected({ scenario, passed, digest, checks }: SwarmResult): boolean {
+  // Stored results can have the canary of another release, which any check may detect.
+  const required = scenario === canary.scenario ? canary.checks : [];
+  // A canary that threw has no digest, and has not detected the bug.
+  return !passed && digest !== null && required.every((id) => checks?.violated?.includes(id));
 }
 
 /**
@@ -443,9 +467,13 @@ export function activitiesOf(results: readonly SwarmResult[]): Activity[] {
  */
 export const goalRunsDefault = 30;
 
-/** Whether a required goal was never reached in at least `goalRuns` runs. 0 disables this check. */
-export function isGoalFailed({ reached, of, isOptional }: GoalTally, goalRuns: number): boolean {
-  return isOptional !== true && goalRuns > 0 && reached === 0 && of >= goalRuns;
+/**
+ * Whether a required goal was never reached in at least `goalRuns` runs. 0 disables this check. In a swarm
+ * with short runs, as many full runs suffice as `goalRuns` usually include.
+ */
+export function isGoalFailed({ reached, of, ofFull = 0, isOptional }: GoalTally, goalRuns: number): boolean {
+  const hasEnoughRuns = Math.max(of, ofFull * fullLengthEvery) >= goalRuns;
+  return isOptional !== true && goalRuns > 0 && reached === 0 && hasEnoughRuns;
 }
 
 /** Returns the goals that fail a swarm. */
@@ -493,7 +521,7 @@ function sum(results: readonly SwarmResult[], of: (result: SwarmResult) => numbe
   return results.reduce((total, result) => total + of(result), 0);
 }
 
-function tallyScenarios(runs: readonly SwarmResult[]): ScenarioTally[] {
+function tallyScenarios(runs: readonly SwarmResult[], { fullDurationsMs }: TallyContext): ScenarioTally[] {
   const byName = Map.groupBy(runs, ({ scenario }) => scenario);
   return [...byName].map(([scenario, own]) => ({
     scenario,
@@ -502,32 +530,60 @@ function tallyScenarios(runs: readonly SwarmResult[]): ScenarioTally[] {
     virtualNs: sum(own, ({ virtualNs }) => virtualNs),
     traceEvents: sum(own, ({ traceEvents }) => traceEvents),
     wallMs: sum(own, ({ wallMs }) => wallMs),
-    goals: tallyGoals(own),
+    goals: tallyGoals(own, fullDurationsMs?.get(scenario)),
   }));
 }
 
 /** Counts, for each coverage goal, the runs that reached it and the runs that had it. Sorts them by name. */
-export function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
+export function tallyGoals(runs: readonly SwarmResult[], fullDurationMs?: number): GoalTally[] {
   const goals = new Set(runs.flatMap(({ reached, missed }) => [...reached, ...missed]));
   return [...goals].sort(compareStrings).map((goal) => {
-    const reached = runs.filter((run) => run.reached.includes(goal)).length;
-    const missed = runs.filter((run) => run.missed.includes(goal)).length;
+    const own = runs.filter((run) => run.reached.includes(goal) || run.missed.includes(goal));
+    const reached = own.filter((run) => run.reached.includes(goal)).length;
+    const ofFull = own.filter(({ durationMs }) => durationMs === fullDurationMs).length;
     const isOptional = runs.some((run) => run.optionalGoals?.includes(goal));
-    return { goal, reached, of: reached + missed, ...(isOptional && { isOptional }) };
+    return {
+      goal,
+      reached,
+      of: own.length,
+      ...(ofFull > 0 && { ofFull }),
+      ...(isOptional && { isOptional }),
+    };
   });
 }
 
-/** Groups failed runs by signature, largest group first. A suite's run is in the group of each failure. */
-export function groupFailures(runs: readonly SwarmResult[]): FailureGroup[] {
+/**
+ * Returns a key that is equal for failed runs with the same cause. It is the first failure's signature, with
+ * the scenario left out if other scenarios can have that very bug: at the same source line, or in the etcd
+ * that the built-in scenarios share. Otherwise two scenarios may break one property with unrelated programs.
+ */
+export function causeKey(run: SwarmResult, isBuiltIn: boolean): string {
+  const { scenario, etcd = '', checked = [], outcome } = run;
+  const [failure] = run.failures;
+  if (failure === undefined) return scenario;
+  const { signature, location, subject, scope } = failure;
+  // A comparison has renamed its scenarios after their variants.
+  if (!signature.startsWith(`${scenario} `)) return signature;
+  // The signature of a spin has no line.
+  const hasLine = location !== undefined && subject?.kind !== 'process:spin';
+  const runsEtcd = checked.some((id) => id.startsWith('etcd/'));
+  const isShared = hasLine || (isBuiltIn && scope !== 'scenario' && (runsEtcd || outcome === 'internal'));
+  return isShared ? ` ${etcd}${signature.slice(scenario.length)}` : signature;
+}
+
+/** Groups failed runs by cause, largest group first. A suite's run is in the group of each failure. */
+export function groupFailures(runs: readonly SwarmResult[], { builtIn }: TallyContext = {}): FailureGroup[] {
   const failed = runs.flatMap((run) => {
     if (!isSuiteRun(run.activity) || run.failures.length < 2) return run.failures.length > 0 ? [run] : [];
     const bySignature = Map.groupBy(run.failures, ({ signature }) => signature);
     return [...bySignature.values()].map((failures) => ({ ...run, failures }));
   });
-  const bySignature = Map.groupBy(failed, ({ failures }) => (failures[0] as Failure).signature);
-  return [...bySignature]
-    .map(([signature, own]) => ({ signature, example: own[0]?.failures[0] as Failure, runs: own }))
-    .sort((a, b) => b.runs.length - a.runs.length || compareStrings(a.signature, b.signature));
+  failed.sort((a, b) => compareSeeds(a.seed, b.seed) || (a.work ?? 0) - (b.work ?? 0));
+  return [...Map.groupBy(failed, (run) => causeKey(run, builtIn?.has(run.scenario) === true)).values()]
+    .map((own) => ({ example: own[0]?.failures[0] as Failure, runs: own }))
+    .sort(
+      (a, b) => b.runs.length - a.runs.length || compareStrings(a.example.signature, b.example.signature),
+    );
 }
 
 /** Adds up counts by name: `{ a: 1 }` and `{ a: 2, b: 1 }` give `{ a: 3, b: 1 }`. */

@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
 import { shellQuote } from '../../core/host/printing.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
+import { swarmRound } from '../../scenarios/swarm_round.ts';
 import type { Scenario } from '../../sim/api/library.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import type { reportJson } from '../../sim/report/swarm_report.ts';
@@ -63,10 +64,16 @@ export async function swarm(
   };
 }
 
-/** Makes a swarm of `count` scenarios inconclusive unless it ran each of them. */
+const catalogueRound = swarmRound(
+  catalogue.map(({ name }) => name),
+  false,
+);
+const catalogueRunsMin = 1 + Math.max(...catalogue.map(({ name }) => catalogueRound.indexOf(name)));
+
+/** Makes a swarm inconclusive unless it made the `count` runs that reach each of its scenarios. */
 export function covering(count: number, outcome: SearchOutcome): SearchOutcome {
   if (outcome.runs >= count) return outcome;
-  const reason = `only ${outcome.runs} of ${count} scenarios ran. Give it more --time.`;
+  const reason = `only ${outcome.runs} of the ${count} runs that reach every scenario were made. Give it more --time.`;
   return { ...outcome, inconclusive: [...outcome.inconclusive, reason] };
 }
 
@@ -134,7 +141,7 @@ export function searchesOf(ledger: Ledger, directory: string, cases: readonly st
       name: 'catalogue',
       weight: 5,
       run: async (seed, timeMs) =>
-        covering(catalogue.length, await swarm(['--canary'], directory, seed, timeMs)),
+        covering(catalogueRunsMin, await swarm(['--canary'], directory, seed, timeMs)),
     },
     {
       name: 'catalogue/goals',

@@ -1,7 +1,10 @@
 /** Mutation testing of the simulator. Any failure finds a mutant, even a crash or an endless loop. */
-import { allScenarios, catalogue } from '../../../scenarios/catalogue.ts';
+import { pathToFileURL } from 'node:url';
+import { allScenarios } from '../../../scenarios/catalogue.ts';
+import { seedsDefault } from '../../../sim/search/swarm.ts';
 import { root } from '../../../tools/setup.ts';
 import { newPath } from '../../speed/verdict/measure.ts';
+import type * as MutantLibrary from '../../mutants/library.ts';
 import type { MutantRun } from '../../mutants/library.ts';
 import {
   buildProgram,
@@ -11,6 +14,7 @@ import {
   type SampledMutant,
   withSwitches,
 } from '../../mutants/mutants.ts';
+import { affectedBy, type SurveyedRun, surveyRun } from '../../mutants/survey.ts';
 import {
   type Bug,
   type BugSet,
@@ -25,17 +29,20 @@ const runMsMax = 60_000;
 /** The number of runs after which a random mutant is given up, unless it has changed one of them. */
 const tries = 10;
 
-function scenarioNames(prefix?: string): string[] {
-  const scenarios =
-    prefix === undefined ? catalogue : allScenarios.filter(({ name }) => name.startsWith(prefix));
-  return scenarios.map(({ name }) => name);
+/** Returns the plan of a library's own default swarm, which differs between commits. */
+async function defaultSwarmOf(library: string, from: number): Promise<(index: number) => PlannedRun> {
+  const { defaultSwarm }: typeof MutantLibrary = await import(pathToFileURL(library).href);
+  return (index) => defaultSwarm(from).drop(index).next().value as PlannedRun;
 }
+
+const scenarioNames = (prefix: string): string[] =>
+  allScenarios.map(({ name }) => name).filter((name) => name.startsWith(prefix));
 
 const buildUnmutated = shared(({ checkout }) => buildProgram(newPath(), (_, source) => source, { checkout }));
 
 export const mutants: BugSet = {
   description: 'the directed mutants of core and of the models, in a swarm',
-  seeds: 300,
+  seeds: 4 * seedsDefault,
   cases: () =>
     directedMutants().map(({ name, file }) => ({
       name: `${file}:${name}`,
@@ -45,19 +52,23 @@ export const mutants: BugSet = {
         if (mutant === undefined) throw new Error(`bench/mutants/directed.json has no mutant "${name}".`);
         const mutate = (path: string, source: string): string =>
           path === mutant.file ? source.replace(mutant.original, () => mutant.mutated) : source;
+        const [unmutated, prefix] = [await buildUnmutated(context), mutant.scenarioPrefix];
         return {
           buggy: simulate({ library: await buildProgram(newPath(), mutate, { checkout }), runMsMax }),
-          fixed: simulate({ library: await buildUnmutated(context) }),
+          fixed: simulate({ library: unmutated }),
           isExpected: () => true,
-          plan: inTurn(scenarioNames(mutant.scenarioPrefix), from),
+          plan:
+            prefix === undefined
+              ? await defaultSwarmOf(unmutated, from)
+              : inTurn(scenarioNames(prefix), from),
         };
       },
     })),
 };
 
 export const randomMutants: BugSet = {
-  description: "random mutants of core, in those of a swarm's first runs that reach each",
-  seeds: 150,
+  description: 'random mutants of core, in those runs of a default swarm that reach each',
+  seeds: seedsDefault,
   async cases({ pattern, sample = 150, sampleSeed }) {
     const drawn = await draw(
       mutatedDirectories.filter((each) => pattern.test(each)),
@@ -76,49 +87,38 @@ export const randomMutants: BugSet = {
   },
 };
 
-interface SurveyedRun extends MutantRun {
-  readonly run: PlannedRun;
-}
-
-/**
- * Builds all mutants into one library, and runs it with none switched on, to learn which runs each would
- * affect. That is also the twin of them all: it throws if a run fails, which would find every mutant.
- */
+/** Builds all mutants into one library, and surveys a swarm's first runs with it. */
 async function survey(drawn: readonly SampledMutant[], { checkout, from, seeds, simulate }: CaseContext) {
   if (checkout !== root) throw new Error('random mutants are drawn from this checkout, and fit no other.');
   const library = await buildProgram(newPath(), (file, source) => withSwitches(file, source, drawn));
-  const [unmutated, plan] = [simulate({ library }), inTurn(scenarioNames(), from)];
+  const [unmutated, plan] = [simulate({ library }), await defaultSwarmOf(library, from)];
   const surveyed: SurveyedRun[] = [];
-  while (surveyed.length < (seeds ?? randomMutants.seeds)) {
-    const run = plan(surveyed.length);
-    const { failures, result } = await unmutated(run);
-    if (failures[0] !== undefined)
-      throw new Error(`${run.scenario} ${run.seed} fails without any mutant: ${failures[0].id}`);
-    surveyed.push({ ...(result as MutantRun), run });
-  }
+  while (surveyed.length < (seeds ?? randomMutants.seeds))
+    surveyed.push(await surveyRun(unmutated, plan(surveyed.length)));
   return { library, surveyed };
 }
 
 function bugOf(id: number, surveyed: readonly SurveyedRun[], mutated: Variant): Bug {
-  const sure = surveyed.filter(({ surely }) => surely.includes(id));
-  const affected = (sure.length > 0 ? sure : surveyed)
-    .filter(({ differed }) => id in differed)
-    .sort((a, b) => (b.differed[id] ?? 0) - (a.differed[id] ?? 0));
-  // Spread the tries evenly, from the runs that reach the mutant most often to those that do so least often.
-  const chosen = affected.filter((_, at) => (at * tries) % affected.length < tries);
-  // Add one run of every other scenario, since often only one scenario has the relevant check.
-  for (const each of affected)
-    if (!chosen.some(({ run }) => run.scenario === each.run.scenario)) chosen.push(each);
+  const affected = affectedBy(id, surveyed);
+  const hitsIn = ({ differed }: SurveyedRun): number => differed[id] ?? 0;
+  const mostAffected = affected.toSorted((a, b) => hitsIn(b) - hitsIn(a)).slice(0, tries / 2);
+  const chosen: SurveyedRun[] = [];
   let hasDiverged = false;
+  /** A mutant that has changed no run is probably harmless, and gets only the runs that reach it most often. */
+  const isWorthTrying = (each: SurveyedRun): boolean =>
+    !chosen.includes(each) && (hasDiverged || chosen.length < tries / 2 || mostAffected.includes(each));
   return {
     async buggy(run) {
       const outcome = await mutated(run);
-      const original = chosen.find((each) => each.run === run);
-      hasDiverged ||= (outcome.result as MutantRun | undefined)?.digest !== original?.digest;
+      hasDiverged ||= (outcome.result as MutantRun | undefined)?.digest !== chosen.at(-1)?.digest;
       return outcome;
     },
     isExpected: () => true,
-    plan: (index) => (index < tries || hasDiverged ? chosen[index]?.run : undefined),
+    plan(index) {
+      const next = index === chosen.length ? affected.find(isWorthTrying) : undefined;
+      if (next !== undefined) chosen.push(next);
+      return chosen[index]?.run;
+    },
     explainMiss() {
       if (hasDiverged) return 'unseen';
       return surveyed.some(({ reached }) => reached.includes(id)) ? 'no difference' : 'never reached';

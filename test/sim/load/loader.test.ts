@@ -46,8 +46,8 @@ describe('a scenario with the name of a built-in one', () => {
   });
 
   it("does not replace the scenario of a swarm's canary", { tags: 'long' }, () => {
-    const folder = project({ 'power-failure.mjs': idle });
-    const { out } = detcdIn(folder, 'swarm', './power-failure.mjs', '--seeds', '10', '--canary', '--json');
+    const folder = project({ 'swarm-canary.mjs': idle });
+    const { out } = detcdIn(folder, 'swarm', './swarm-canary.mjs', '--seeds', '10', '--canary', '--json');
     expect(JSON.parse(out).canary).toMatchObject({ runs: 1, found: 1 });
   });
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SeedJob } from '../../../sim/pool/worker_pool.ts';
-import { ConfirmingRunner, runOne } from '../../../sim/pool/swarm_runs.ts';
+import { Confirmations, ConfirmingRunner, runOne } from '../../../sim/pool/swarm_runs.ts';
 import { installIn, writeJavaScript } from '../search/swarm/my_scenario.ts';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { waitMsMax } from '../../support/timeouts.ts';
@@ -47,4 +47,20 @@ describe('a thread', () => {
     }
     await runner.stop();
   });
+});
+
+it('the runners of a swarm confirm a cause once, although it fails several scenarios', async () => {
+  const confirmed: string[] = [];
+  const confirmations = new Confirmations(({ failures }) => confirmed.push(failures[0]?.id ?? ''));
+  const settings = { ...sizes, durationMs: 3000, bugs: ['respond-before-fsync'] };
+  const ids = await Promise.all(
+    ['power-failure', 'crash-storm'].map(async (name) => {
+      const runner = new ConfirmingRunner(confirmations);
+      const outcome = await runner.run({ ...jobOf(name), settings }, waitMsMax);
+      await runner.stop();
+      return outcome.kind === 'result' ? outcome.result.failures[0]?.id : undefined;
+    }),
+  );
+  expect(ids).toEqual(['raft/commit-quorum', 'raft/commit-quorum']);
+  expect(confirmed).toEqual(['raft/commit-quorum']);
 });

@@ -1,32 +1,22 @@
-import { describe, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { findScenario } from '../../../../scenarios/catalogue.ts';
 import { runOne } from '../../../../sim/pool/swarm_runs.ts';
-import { canary, canaryInterval, canaryRunsMin, swarmRuns } from '../../../../sim/search/swarm.ts';
+import type { CompleteScenario } from '../../../../sim/run/scenario/scenario.ts';
+import { canary, tally } from '../../../../sim/search/swarm.ts';
 import { runs } from '../../../support/runs.ts';
 
-const scenario = findScenario(canary.scenario);
-const swarms = Array.from({ length: runs(1, 6) }, (_, i) => 1 + i * 1000);
+const scenario = findScenario(canary.scenario) as CompleteScenario;
+const seeds = Array.from({ length: runs(20, 100) }, (_, at) => String(at + 1));
+const runOf = (seed: string, isCanary: boolean) =>
+  runOne({ scenario: scenario.name, seed, canary: isCanary }, scenario, { bugs: [] });
 
-describe.each(swarms)(`a swarm of ${canaryRunsMin} from seed %i on`, (firstSeed) => {
-  const plan = {
-    scenarios: ['calm-days', 'crash-storm'],
-    firstSeed,
-    runs: canaryRunsMin,
-    shard: { number: 1, count: 1 },
-    canaryEvery: canaryInterval,
-  };
-  const canaries = [...swarmRuns(plan)].filter((run) => run.canary);
+it('an invariant and the check of the history detect every canary, in a small run', () => {
+  const results = seeds.map((seed) => runOf(seed, true));
+  expect(tally(results).canary).toMatchObject({ runs: seeds.length, found: seeds.length });
+  // The 200 ordinary runs that go with ten canaries have about five million events.
+  expect(Math.max(...results.map(({ work = Infinity }) => work))).toBeLessThan(10_000);
+});
 
-  it('has ten canaries', () => {
-    expect(canaries).toHaveLength(canaryRunsMin / canaryInterval);
-  });
-
-  it('detects the bug in every canary', () => {
-    if (scenario === undefined) throw new Error(`the catalogue lacks ${canary.scenario}`);
-    const found = canaries.map((run) => runOne(run, scenario, { bugs: [] }));
-    expect(found.filter(({ passed }) => passed).map(({ seed }) => seed)).toEqual([]);
-    // Each run with the canary bug failed a check, rather than crashing the simulator, which would leave no
-    // digest.
-    expect(found.every(({ digest }) => digest !== null)).toBe(true);
-  });
+it('its scenario passes without the bug', () => {
+  expect(seeds.slice(0, 10).filter((seed) => !runOf(seed, false).passed)).toEqual([]);
 });

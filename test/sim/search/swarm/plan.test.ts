@@ -2,9 +2,16 @@ import { describe, expect, it } from 'vitest';
 import { swarmOptions } from '../../../../cli/commands/swarm.ts';
 import { catalogue } from '../../../../scenarios/catalogue.ts';
 import { swarmRound } from '../../../../scenarios/swarm_round.ts';
+import { swarmWeights } from '../../../../scenarios/swarm_weights.ts';
 import { plannedRuns } from '../../../../sim/pool/campaign.ts';
 import { whyNotOnUpstream } from '../../../../sim/services/etcd/service.ts';
-import { canary, shortDurationMs, type SwarmPlan, swarmRuns } from '../../../../sim/search/swarm.ts';
+import {
+  canary,
+  fullLengthEvery,
+  shortDurationMs,
+  type SwarmPlan,
+  swarmRuns,
+} from '../../../../sim/search/swarm.ts';
 
 const plan: SwarmPlan = {
   scenarios: ['a', 'b', 'c'],
@@ -66,24 +73,36 @@ describe('a plan', () => {
 });
 
 it('gives every third seed a full run, whichever seed comes first', () => {
-  const runs = [...swarmRuns({ ...plan, scenarios: ['a'], hasShortRuns: true, canaryEvery: 2 })];
+  const runs = [...swarmRuns({ ...plan, scenarios: ['a', 'a', 'a'], hasShortRuns: true, canaryEvery: 2 })];
   expect(runs.flatMap((run) => (run.isShort ? [run.seed] : []))).toEqual(['5', '7', '8', '10', '11']);
   expect([30_000, 20_000, 500].map(shortDurationMs)).toEqual([10_000, 7000, 500]);
+});
+
+it('gives every scenario a full run in each round after the first', () => {
+  const runs = swarmRuns({ ...plan, scenarios: ['a', 'b', 'a'], firstSeed: 1, runs: 9, hasShortRuns: true });
+  const full = [...runs].flatMap(({ scenario, seed, isShort }) => (isShort ? [] : scenario + seed));
+  expect(full).toEqual(['b2', 'a4', 'b3', 'a6']);
 });
 
 describe('the default swarm', { tags: 'slow' }, () => {
   const isWholeApi = ({ scenario }: { scenario: string }): boolean => scenario.startsWith('whole-api');
 
-  it('starts with short runs of the whole API, and then runs each other scenario once', () => {
-    const options = swarmOptions([], { from: 1, jobs: 1, out: 'unused', canary: false });
-    const round = [...plannedRuns(options.plan)].slice(0, catalogue.length);
-    expect(round.slice(0, 2)).toMatchObject([
-      { scenario: 'whole-api-alone', isShort: true },
-      { scenario: 'whole-api', isShort: true },
-    ]);
-    expect(new Set(round.map(({ scenario }) => scenario))).toEqual(
-      new Set(catalogue.map(({ name }) => name)),
-    );
+  const options = () => swarmOptions([], { from: 1, jobs: 1, out: 'unused', canary: false });
+
+  it('gives each scenario its weight in runs, and reaches all of them early', () => {
+    const runs = [...plannedRuns(options().plan)];
+    const byScenario = Map.groupBy(runs, ({ scenario }) => scenario);
+    for (const [name, weight] of swarmWeights) expect(byScenario.get(name), name).toHaveLength(weight);
+    expect(new Set(runs.slice(0, 150).map(({ scenario }) => scenario)).size).toBe(catalogue.length);
+  });
+
+  it('can check the goals of every scenario no later than with equal turns', () => {
+    const { plan: defaultPlan, goalRuns } = options();
+    const runs = [...swarmRuns({ ...(defaultPlan as SwarmPlan), runs: goalRuns * catalogue.length })];
+    const fullRunsOf = (name: string) =>
+      runs.filter(({ scenario, isShort }) => scenario === name && !isShort);
+    const late = catalogue.filter(({ name }) => fullRunsOf(name).length * fullLengthEvery < goalRuns);
+    expect(late.map(({ name }) => name)).toEqual([]);
   });
 
   it('on upstream etcd, gives the whole API the first runs and every second one after them', () => {

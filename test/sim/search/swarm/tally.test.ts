@@ -1,6 +1,12 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { failureReasons, tally, unreachedGoals } from '../../../../sim/search/swarm.ts';
+import {
+  canary,
+  failureReasons,
+  type SwarmResult,
+  tally,
+  unreachedGoals,
+} from '../../../../sim/search/swarm.ts';
 import { failing, result } from './results.ts';
 import { msg } from '../../../../sim/base/message.ts';
 import {
@@ -120,6 +126,22 @@ describe('a tally', () => {
     expect(failureReasons(threw, 2)).toHaveLength(1);
   });
 
+  it('needs the invariant and the check of the history to detect a canary', () => {
+    const found = (...violated: string[]): number =>
+      tally([result(canary.scenario, 1, { canary: true, passed: false, checks: { violated } })]).canary.found;
+    expect([found(...canary.checks), ...canary.checks.map((id) => found(id))]).toEqual([1, 0, 0]);
+  });
+
+  it('checks a goal after a third as many full runs, in a swarm with short runs', () => {
+    const runs = [300, 1000, 1000].map((durationMs, seed) =>
+      result('a', seed, { durationMs, missed: ['g'] }),
+    );
+    const counted = tally(runs, { fullDurationsMs: new Map([['a', 1000]]) });
+    expect(unreachedGoals(counted, 6)).toMatchObject([{ goal: 'g', of: 3, ofFull: 2 }]);
+    expect(unreachedGoals(counted, 7)).toEqual([]);
+    expect(unreachedGoals(tally(runs), 6)).toEqual([]);
+  });
+
   it('counts a repeated run once, reports differing digests, and keeps the failure', () => {
     const twice = tally([result('a', 1), result('a', 1)]);
     expect(twice.runs).toBe(1);
@@ -135,5 +157,38 @@ describe('a tally', () => {
     ).toContain('a seed 1 is not deterministic');
     // A different cluster size makes it a different run.
     expect(tally([result('a', 1), result('a', 1, { members: 5, digest: 'x' })]).disagreements).toEqual([]);
+  });
+});
+
+describe('a cause', () => {
+  const builtIn = new Set(['a', 'b', 'c']);
+  const onEtcd = { checked: ['etcd/no-panic'] };
+  function failure(scenario: string, changed: Partial<Violation> = {}, run: Partial<SwarmResult> = onEtcd) {
+    const violation = {
+      ...createViolation({ id: 'raft/follower-commit' }, msg('test/a', 'a'), 1),
+      ...changed,
+    };
+    const failures = [{ ...violation, signature: failureSignature(scenario, violation) }];
+    return result(scenario, 1, { passed: false, failures, ...run });
+  }
+  const groupsOf = (...results: SwarmResult[]): string[] =>
+    tally(results, { builtIn }).groups.map(({ runs }) => runs.map(({ scenario }) => scenario).join('+'));
+  const at = (line: number) => ({ location: { file: 'app.ts', line } });
+
+  it('spans the built-in scenarios of etcd, and starts with the cheapest run', () => {
+    const other = failure('c', { id: 'watch/unique' });
+    expect(groupsOf(failure('a', {}, { ...onEtcd, work: 9 }), failure('b'), other)).toEqual(['b+a', 'c']);
+  });
+
+  it("spans the user's scenarios at one source line", () => {
+    expect(groupsOf(failure('x', at(1)), failure('y', at(1)), failure('z', at(2)))).toEqual(['x+y', 'z']);
+  });
+
+  it('does not span other programs, releases, or the checks of single scenarios', () => {
+    expect(groupsOf(failure('x'), failure('y'))).toEqual(['x', 'y']);
+    expect(groupsOf(failure('a'), failure('b', {}, {}))).toEqual(['a', 'b']);
+    expect(groupsOf(failure('a'), failure('b', {}, { ...onEtcd, etcd: 'v3.6.18' }))).toEqual(['a', 'b']);
+    const own = { scope: 'scenario' } as const;
+    expect(groupsOf(failure('a', own), failure('b', own))).toEqual(['a', 'b']);
   });
 });
