@@ -123,7 +123,7 @@ function exercisedLines(exercised: Exercised, shown: number): string[] {
     .map(([label, names]) => `${label}: ${abridge(names, shown)}`);
 }
 
-/** Counts the tests of `tests()` that passed at least once, their results, and their seeds if those differ. */
+/** Counts the tests of `tests()` that have passed, their results, and their seeds if those differ. */
 function testLines(tests: VerdictNotes['tests'], verbose: boolean): string[] {
   const { passed = [], results = 0, failures = 0, seeds = {} } = tests ?? {};
   if (results === 0) return [];

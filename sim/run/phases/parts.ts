@@ -32,7 +32,7 @@ import { type CheckReport, instanceSchema, type ServiceInstance } from '../scena
 import { KnownFailures } from '../verdict/known_failures.ts';
 import { reportDeclared, watchInvariant } from '../verdict/properties_hold.ts';
 import type { Baseline } from '../verdict/works_without_faults.ts';
-import type { TestName } from '../workload/test_runner.ts';
+import type { TestName } from '../workload/test_work.ts';
 import { OpenRequests } from '../normal/open_requests.ts';
 import { type ClientPool, ScriptClients } from '../workload/clients.ts';
 import { DrawnInput } from '../workload/input.ts';

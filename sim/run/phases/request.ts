@@ -8,7 +8,7 @@ import type { FailureSelector } from '../../trace/failure.ts';
 import type { ServiceGroup } from '../scenario/layout.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { RunParameters } from '../scenario/service.ts';
-import type { TestName } from '../workload/test_runner.ts';
+import type { TestName } from '../workload/test_work.ts';
 
 /** Everything that a run is a function of, besides the build. */
 export interface RunRequest extends RunParameters {

@@ -3,6 +3,7 @@ import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
 import type { SourceLocation, ViolationDetail } from '../../trace/violation.ts';
 import type { ProcessHost } from '../machines/process.ts';
+import type { TestWork } from './test_work.ts';
 import type { WorkloadContext } from './workload_program.ts';
 
 /** The tests that a call of `tests()` has selected. */
@@ -28,20 +29,6 @@ export interface FileRequest {
   readonly finished?: readonly string[];
   /** The top-level tests that this seed does not run (default: none). */
   readonly leftOut?: readonly string[];
-}
-
-/** A top-level test. The name '' stands for the code around a file's tests. */
-export interface TestName {
-  readonly file: string;
-  readonly name: string;
-}
-
-/** The work of a top-level test in one run, with its subtests and its goroutines. */
-export interface TestWork extends TestName {
-  /** An estimate from counted work, which is the same on every computer. */
-  cpuMs: number;
-  /** Whether it has started a goroutine, other than for a subtest. */
-  hasGoroutines: boolean;
 }
 
 /** Executes test files in one run. */

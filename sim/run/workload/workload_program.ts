@@ -13,7 +13,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { checkInput } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
-import type { Activity, TestFileActivity } from '../../trace/activity.ts';
+import type { Activity } from '../../trace/activity.ts';
 import type { KeptOperations } from '../../trace/run_info.ts';
 import type { Script } from '../../world/script.ts';
 import {
@@ -28,7 +28,7 @@ import {
 } from './clients.ts';
 import { pacedStartNs } from './pace.ts';
 import { OperationLimit } from './partial_workload.ts';
-import type { TestName, TestWork } from './test_runner.ts';
+import type { BaselineTests, TestName, TestWork } from './test_work.ts';
 import type { ProcessHost } from '../machines/process.ts';
 import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 import { type World } from '../world/world.ts';
@@ -83,13 +83,6 @@ export interface WorkloadContext {
   readonly baseline: (leftOutTests?: readonly TestName[]) => BaselineTests | undefined;
   /** See `RunRequest.leftOutTests`. */
   readonly leftOutTests: readonly TestName[] | undefined;
-}
-
-/** The part of a baseline that concerns `tests()`. */
-export interface BaselineTests {
-  readonly passed: boolean;
-  readonly tests: readonly TestFileActivity[];
-  readonly testWork: readonly TestWork[];
 }
 
 /** Executes a workload program in one run. */

@@ -17,8 +17,8 @@ const Section = { custom: 0, code: 10 } as const;
 const Op = { localGet: 0x20, load: 0x28, store: 0x36, const: 0x41, isZero: 0x45, add: 0x6a } as const;
 const Op64 = { load: 0x29, store: 0x37, const: 0x42, add: 0x7c } as const;
 /**
- * The functions whose calls do not count: the runtime's, whose work depends on the state of the heap, those that
- * log, and those without a package, which have calling conventions of their own.
+ * The functions whose calls do not count: the runtime's, whose work depends on the state of the heap, those
+ * that log, and those without a package, which have calling conventions of their own.
  */
 const uncounted = /^(?:(?:runtime|fmt|log|log_slog|testing)\.|internal_|[^.]*$)/;
 const headerBytes = 8;

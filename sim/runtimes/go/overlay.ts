@@ -100,8 +100,8 @@ const prologues: Prologues = {
 };
 
 /**
- * Returns the changes to the standard library. Only with `isUserCode` does it report the panics that a program
- * handles, and the test of each goroutine. Throws UsageError if a place to edit is missing.
+ * Returns the changes to the standard library. Only with `isUserCode` does it report the panics that a
+ * program handles, and the test of each goroutine. Throws UsageError if a place to edit is missing.
  */
 export function standardOverlay(
   { root, version }: Pick<Toolchain, 'root' | 'version'>,

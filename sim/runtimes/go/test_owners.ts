@@ -4,7 +4,7 @@
  *
  * Work leaves out logging and garbage collection, so an added log line hardly changes it.
  */
-import type { TestWork } from '../../run/workload/test_runner.ts';
+import type { TestWork } from '../../run/workload/test_work.ts';
 import type { Scheduler } from '../../world/time.ts';
 import { jumpCounterAt } from './call_counter.ts';
 import type { Edit } from './scheduling_edits.ts';

@@ -10,8 +10,8 @@
  * not on the clock, on other seeds or on the thread.
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import type { TestName, TestWork } from '../../run/workload/test_runner.ts';
-import type { BaselineTests, WorkloadContext } from '../../run/workload/workload_program.ts';
+import type { BaselineTests, TestName, TestWork } from '../../run/workload/test_work.ts';
+import type { WorkloadContext } from '../../run/workload/workload_program.ts';
 import { outsideTests } from './execution.ts';
 
 /**

@@ -2,7 +2,8 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { WorkloadPhase } from '../../run/workload/clients.ts';
-import type { TestRunner, TestSuite, TestWork } from '../../run/workload/test_runner.ts';
+import type { TestRunner, TestSuite } from '../../run/workload/test_runner.ts';
+import type { TestWork } from '../../run/workload/test_work.ts';
 import type { ProgramClient, WorkloadContext } from '../../run/workload/workload_program.ts';
 import { Execution, type Step } from './execution.ts';
 import { forwardLocalhost } from './traffic.ts';

@@ -99,6 +99,10 @@ export class ClusterMember {
     this.guard = guardOf(child, '');
   }
 
+  get pid(): number | undefined {
+    return this.child?.pid;
+  }
+
   signal(signal: NodeJS.Signals): void {
     this.child?.kill(signal);
   }
