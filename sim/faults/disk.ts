@@ -109,10 +109,10 @@ const disk = fault('disk', {
     const [{ lyingSync, syncMinNs, syncMeanNs }] = actions;
     if (lyingSync)
       return faultLabel(
-        msg('fault/lying-disks-flag', 'disks of {machines} lie about fsync', {
+        msg('fault/lying-disks-flag', 'fsync lies on {machines}', {
           machines: namesIn(actions, nameOf),
         }),
-        msg('fault/lying-disks-short', 'lying disks'),
+        msg('fault/lying-disks-short', 'fsync lies'),
       );
     const time = formatShortDuration(syncMinNs + syncMeanNs);
     return faultLabel(

@@ -83,7 +83,7 @@ export const shortenFaults = fault('shortenFaults', { forNs: wholeNumber(restMsM
   },
 });
 
-const goesOn = msg('fault/continue', 'go on after a violation');
+const goesOn = msg('fault/continue', 'the run continues despite the violation');
 
 export const continueFaults = fault(
   'continueFaults',

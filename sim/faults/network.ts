@@ -554,7 +554,7 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
   describe: (action, nameOf) => {
     const settings = describeSettings(action.settings);
     return settings.length === 0
-      ? msg('fault/link-usual', 'links {links}: no overrides', { links: describeLinks(action, nameOf) })
+      ? msg('fault/link-usual', 'links {links} are back to normal', { links: describeLinks(action, nameOf) })
       : msg('fault/link', 'links {links}: {settings}', { links: describeLinks(action, nameOf), settings });
   },
   flag: ([action], nameOf) => {
@@ -562,7 +562,7 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
     return settings.length === 0
       ? faultLabel(
           msg('fault/link-usual-flag', 'links {arrow} are back to normal', { arrow: arrow(action, nameOf) }),
-          msg('fault/link-usual-short', 'no overrides'),
+          msg('fault/link-usual-short', 'normal links'),
         )
       : faultLabel(
           msg('fault/link-flag', 'links {arrow}: {settings}', { arrow: arrow(action, nameOf), settings }),

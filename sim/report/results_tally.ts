@@ -130,11 +130,12 @@ function examplesOf(runs: readonly SwarmResult[]): SwarmResult[] {
 function newFinding(runs: readonly SwarmResult[], list: ListRun): RunFinding {
   const examples = examplesOf(runs);
   // The terminal names a group after its first run too.
-  const { failures, outcome = 'failed' } = runs[0] as SwarmResult;
+  const first = runs[0] as SwarmResult;
+  const { failures, outcome = 'failed' } = first;
   const failure = failures[0] as SwarmResult['failures'][number];
   const { id, headline } = failure;
   const messages = [headline ?? [], messageOf(failure)].flat();
-  return { id, messages, outcome, runs: runs.length, examples: examples.map(list) };
+  return { id, messages, outcome, runs: runs.length, examples: examples.map(list), described: list(first) };
 }
 
 function knownFindings(runs: readonly SwarmResult[], list: ListRun): RunFinding[] {

@@ -41,7 +41,7 @@ const cases: readonly (readonly [FaultAction, string, string, boolean])[] = [
   [
     { kind: 'link', ...links, settings: {} },
     'links n1 \u2192 n2 n3 are back to normal',
-    'no overrides',
+    'normal links',
     true,
   ],
   [{ kind: 'clog', ...links, forNs: 0 }, 'links n1 \u2192 n2 n3 are unclogged', 'unclog', true],

@@ -213,7 +213,7 @@ export class RingCanvas {
    */
   float(chip: Chip, points: readonly Point[], aside: Point, clearance = 8): void {
     const size = Math.max(11, this.font - 1);
-    const [width, height] = [Math.min(13 * size, this.chipWidth(chip.text, size)), size + 7];
+    const [width, height] = [Math.min(22 * size, this.chipWidth(chip.text, size)), size + 7];
     const preferred = Math.atan2(aside.y, aside.x);
     for (const away of [clearance, clearance + size, clearance + 2.2 * size]) {
       for (const { x, y } of points) {

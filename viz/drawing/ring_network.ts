@@ -314,7 +314,7 @@ function fateOf({ model: { messages, trace, facts }, atNs, isFixed, plain }: Rin
   if (isAtOnce && atNs < endNs + 0.75 * flightNsOf(messages, row)) return '';
   if (messages.groups[row] === Group.heartbeat && trace.arg(end, dropReason) !== dropReasons.indexOf('loss'))
     return '';
-  return t`dropped: ${describeDrop(trace, end)}`;
+  return describeDrop(trace, end);
 }
 
 const dropReason = argument('drop', 'reason');

@@ -264,23 +264,24 @@ function logTable(instant: Instant, hasCommands: boolean, spareHeight = 0): Tabl
     // Beginners only learn whether an entry is committed.
     const isDurable = plain === null ? index <= (log.durableIndex ?? Infinity) : isCommitted;
     canvas.add('logs', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(color, isCommitted, isDurable) });
-    const [fill, y] = [palette.ink, middleOf(cell)];
+    const [fill, y, text] = [palette.ink, middleOf(cell), translated(command)];
+    const within = (width: number): string =>
+      textWidth(text, size, 600) > width - 4 ? text.replace(/ (\+?=) /, '$1') : text;
     if (!hasCommands)
       return void canvas.write(termText, { x: cell.x + cell.width / 2, y }, { size, fill, weight: 700 });
     if (isTall) {
       const [x, widthMax] = [cell.x + cell.width / 2, cell.width - 6];
       canvas.write(t`term ${termText}`, { x, y: y - 0.62 * size }, { size: size - 2, fill, widthMax });
       const style = { size, fill, weight: isInternal === true ? 400 : 700, widthMax };
-      return void canvas.write(translated(command), { x, y: y + 0.62 * size }, style);
+      return void canvas.write(within(widthMax + 4), { x, y: y + 0.62 * size }, style);
     }
     const termWidth =
       plain === null
         ? 5 + canvas.write(termText, { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' })
         : 0;
-    const [text, widthMax] = [translated(command), cell.width - termWidth - 4];
-    const tight = textWidth(text, size, 600) > widthMax - 4 ? text.replace(/ (\+?=) /, '$1') : text;
+    const widthMax = cell.width - termWidth - 4;
     canvas.write(
-      tight,
+      within(widthMax),
       { x: cell.x + (cell.width + termWidth) / 2, y },
       { size, fill, weight: isInternal === true ? 400 : 600, widthMax },
     );

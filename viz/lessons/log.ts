@@ -299,7 +299,7 @@ export const fsyncLoss = playedInside(fsyncPlan, {
       reveal: event('failed'),
       outcome: ({ run, shown }) => t`The heartbeat makes ${laneNameAt(run, shown)} panic`,
       answer:
-        'That index is beyond its log, so it panics. Had a majority lost those entries, acknowledged writes could vanish unnoticed.',
+        'That index is beyond its log, so etcd panics. Had a majority lost those entries, acknowledged writes could vanish unnoticed.',
       assert: {
         claim: 'The member that lost entries panicked, and the run failed.',
         holds: ({ run, shown }) => laneOf(run, shown) === slow(run) && !run.info.verdict.passed,

@@ -11,6 +11,7 @@
  * faults.
  * Nothing that a program or a script has logged is ever a headline.
  */
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { LaneId } from '../../sim/base/lane.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
@@ -23,6 +24,7 @@ import { describeEntries } from '../model/describe_log.ts';
 import type { Flag } from '../model/flags.ts';
 import { isOverwrite, lostEverywhere } from '../model/member_log.ts';
 import { Role } from '../model/members.ts';
+import { typeOf } from '../model/messages.ts';
 import { fieldsOf, formatAssignment } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { networkAt } from '../model/sides.ts';
@@ -177,7 +179,12 @@ function faultNews(model: RunModel, { event, events, atNs }: Flag, clients?: rea
   if (trace.kinds[event] !== Kind.fault) return '';
   const fault = fieldsOf(trace.text(event, 0)) as ScheduledFault;
   if (fault.kind === 'heal') return t`The network heals`;
-  if (fault.kind === 'dropMessage' && events.length > 1) return t`${events.length} messages are dropped`;
+  if (fault.kind === 'dropMessage') {
+    if (events.length > 1) return t`${events.length} messages are dropped`;
+    const type = (messageTypeNames as readonly unknown[]).indexOf(fault.type);
+    const [from, to] = [fault.from, fault.to].map((lane) => laneName(model, lane));
+    return type < 0 ? '' : t`The ${translated(typeOf(type).label)} from ${from} to ${to} is dropped`;
+  }
   if (fault.kind === 'release') return t`Some links heal`;
   if (fault.kind === 'partition' || fault.kind === 'hold') return linkNews(model, fault, atNs);
   if (!('member' in fault) || typeof fault.member !== 'number') return '';

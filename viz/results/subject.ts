@@ -34,7 +34,7 @@ export function figuresOf(subject: TalliedSubject): HTMLElement {
 /** Returns a finding, with links to its smallest runs. */
 export function findingCard(
   subject: TalliedSubject,
-  { id, messages, outcome, runs, examples }: RunFinding,
+  { id, messages, outcome, runs, examples, described }: RunFinding,
 ): HTMLElement {
   const [headline, ...details] = messages.map(translatedMessage);
   const [smallest] = examples;
@@ -73,7 +73,7 @@ export function findingCard(
     h('h3', {}, headline),
     ...details.map((text) => h('p', {}, text)),
     links.length === 0 && smallest !== undefined
-      ? h('pre', { tabindex: 0 }, runAt(subject, smallest).command)
+      ? h('pre', { tabindex: 0 }, runAt(subject, described ?? smallest).command)
       : withArrowKeys(h('p', { class: 'chips' }, ...links)),
   );
 }

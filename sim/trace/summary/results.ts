@@ -95,13 +95,15 @@ export interface ListedRun {
 /** The runs that failed in the same way. */
 export interface RunFinding {
   readonly id: string;
-  /** The first is the headline. They describe the first example. */
+  /** The first is the headline. */
   readonly messages: readonly StructuredMessage[];
   /** It is `passed` for a known failure. */
   readonly outcome: Outcome;
   readonly runs: number;
   /** The smallest runs, smallest first, and any that were saved. */
   readonly examples: readonly RunIndex[];
+  /** The run that `messages` describe, which the terminal names too (default: the first example). */
+  readonly described?: RunIndex;
 }
 
 /** The number of faults of one family that reached one machine. */

@@ -591,7 +591,7 @@ const fsync: StatementChecks[] = [
     'The leader’s next heartbeat carries the last acknowledged index as leaderCommit.': (w) =>
       w.arg(w.last(`send MsgHeartbeat to=${w.laneName(w.at)}`, undefined, w.shown), 'commit') ===
       acknowledged(w, w.laneName(w.at)),
-    'That index is beyond its log, so it panics.': (w) => [
+    'That index is beyond its log, so etcd panics.': (w) => [
       w.is(w.shown, `${w.laneName(w.at)} failed`),
       w.ms(w.next(`${w.laneName(w.at)} deliver MsgHeartbeat`)) === 0,
     ],

@@ -64,7 +64,7 @@ describe('the report of a swarm', () => {
     const runs = [3, 1, 2].map((crash, at) =>
       result({ seed: String(at), passed: false, failures: [failure], faults: { crash } }),
     );
-    expect(tallyOf(runs).findings[0]?.examples).toEqual([1, 2, 0]);
+    expect(tallyOf(runs).findings[0]).toMatchObject({ examples: [1, 2, 0], described: 0 });
   });
 
   it('fails the scenario that missed a goal, although its runs passed', () => {
