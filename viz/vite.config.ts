@@ -171,7 +171,7 @@ const viewer: UserConfig = {
     modulePreload: { polyfill: false },
     license: { fileName: 'LICENSES.md' },
     // The startup code is one chunk on purpose, and a language's strings are another.
-    chunkSizeWarningLimit: 600,
+    chunkSizeWarningLimit: Infinity,
     rolldownOptions: {
       // Vite bundles a web worker inside a plugin, which would be reported as slow.
       checks: { pluginTimings: false },

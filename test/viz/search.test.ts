@@ -53,6 +53,7 @@ describe('search', () => {
     ['n1 is leader in term 2', [leads]],
     ['leader 2 term', [leads]],
     ['n1 is leader in term 9', []],
+    ['is leader in term 1', []],
     ['link  was\tCUT', [lost, drop]],
     ['lost', [lost, drop]],
     ['lane:n1 kind:role', [leads, leadsAgain]],
@@ -101,6 +102,11 @@ describe('search', () => {
       for (const cell of [...cells, tableCells(model, event, -1).join('\t')].filter(Boolean))
         expect(find(cell, finder).includes(event), cell).toBe(true);
     }
+  });
+
+  it('reads the commas of a printed number, and those of a list', () => {
+    const valuesOf = (text: string) => parseQuery(text).fields.get('event');
+    expect([valuesOf('event:2,409'), valuesOf('event:2,40')]).toEqual([['2409'], ['2', '40']]);
   });
 
   it('reports an invalid time', () => {

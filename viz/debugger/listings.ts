@@ -1,5 +1,6 @@
 /** The debugger's logs and requests. They need no replay, so a saved report has them too. */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
+import { withoutColours } from '../../sim/trace/log_formats.ts';
 import {
   callsOf,
   type ListedCall,
@@ -31,9 +32,9 @@ interface Listing<Item> {
 export function logsPanel(run: DebuggedRun): Panel {
   return listingPanel<LoggedLine>(run, t`errors and warnings`, {
     items: (period) => logsOf(run.model, period),
-    text: ({ text }) => text,
+    text: ({ text }) => withoutColours(text),
     isProblem: ({ level }) => level === 'error' || level === 'warning',
-    cells: ({ text, level }) => [h('code', { class: `is-${level}` }, text)],
+    cells: ({ text, level }) => [h('code', { class: `is-${level}` }, withoutColours(text))],
   });
 }
 

@@ -186,8 +186,10 @@ export function databasesOf({ machines }: RunModel): Lane[] {
 export function databasePanel(run: DebuggedRun): Panel {
   const databases = databasesOf(run.model);
   const query = codeField(t`Query`);
-  const machine = choice(t`Machine`, namesOf(databases), () => {
-    const chosen = databases[machine.selectedIndex]?.service;
+  // A group's name asks the service as a whole, as in `detcd show query`. It precedes its machines.
+  const targets = new Set(databases.flatMap(({ name, group = name }) => [group, name]));
+  const machine = choice(t`Machine`, [...targets], () => {
+    const chosen = databases.find(({ name, group }) => [name, group].includes(machine.value))?.service;
     if (chosen !== service) query.value = firstQuery(run.model, chosen);
     service = chosen;
     panel.ask();
@@ -201,9 +203,27 @@ export function databasePanel(run: DebuggedRun): Panel {
       question: { kind: 'query', service: machine.value, text: query.value, at },
       args: [machine.value, query.value],
     }),
-    render: (answer) => (answer.kind === 'query' ? queryResult(answer) : []),
+    render: (answer) =>
+      answer.kind === 'query'
+        ? [lagNote(run.model, machine.value, answer.event), ...queryResult(answer)]
+        : [],
   });
   return panel;
+}
+
+/** Says how far the member `name` lags. Returns null for anything but a member of etcd. */
+function lagNote({ members, facts }: RunModel, name: string, event: number): Child {
+  const member = members.find((each) => each.name === name);
+  if (member === undefined) return null;
+  const { applied } = facts.stateAt(member.id, event);
+  if (applied === null) return note(t`This is the state of ${name} alone, which may lag.`);
+  const peers = members.filter(({ group }) => group === member.group);
+  const behind = Math.max(...peers.map(({ id }) => facts.stateAt(id, event).applied ?? 0)) - applied;
+  return note(
+    behind === 0
+      ? t`${name} has applied entry ${applied}, and no member is ahead of it.`
+      : t`${name} has applied entry ${applied}, and lags ${behind} behind the cluster.`,
+  );
 }
 
 /** Suggests a query. For Postgres, it reads the table that the programs seem to have written last. */

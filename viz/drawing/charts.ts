@@ -1,9 +1,10 @@
 /**
- * Plots throughput, latency and errors below the fault lane, with the faults shaded behind them. The data
+ * Plots throughput, latency and errors, with the faults shaded behind them. The data
  * comes from model/metrics.ts, and latency.ts draws the chart in the middle.
  */
 import { tickStep } from 'd3';
 import { formatSpan } from '../../sim/trace/summary/service_text.ts';
+import { outageLabels } from '../model/chapters.ts';
 import { formatCount, t } from '../model/text.ts';
 import { addCounts, lowerBound } from '../model/trace.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
@@ -142,7 +143,9 @@ function drawOutages(frame: Frame, row: Row): void {
   const { context, palette } = frame;
   const labelFont = font(10.5, 600);
   Object.assign(context, { textAlign: 'center', textBaseline: 'middle' });
-  for (const { startNs, endNs } of frame.model.figures.outages) {
+  const { servedNs } = frame.model.metrics;
+  for (const outage of frame.model.figures.outages) {
+    const { startNs, endNs } = outage;
     const seen = stretch(frame, startNs, endNs);
     if (seen === null) continue;
     frame.drawn.add('outage');
@@ -151,9 +154,9 @@ function drawOutages(frame: Frame, row: Row): void {
     context.fillRect(seen.x, y, seen.width, 1.5);
     for (const x of [seen.x, seen.x + seen.width - 1.5]) context.fillRect(x, y - 3, 1.5, 7.5);
     const [left, right] = [Math.max(0, seen.x), Math.min(frame.width, seen.x + seen.width)];
-    const length = formatSpan(endNs - startNs);
-    const long = t`nothing is served for ${length}`;
-    const text = firstFitting(context, labelFont, right - left - 2, [long, length]);
+    const servesLocally = lowerBound(servedNs, startNs + 1) < lowerBound(servedNs, endNs);
+    const labels = outageLabels({ ...outage, servesLocally });
+    const text = firstFitting(context, labelFont, right - left - 2, labels);
     context.font = labelFont;
     if (text !== '') context.fillText(text, (left + right) / 2, y - 10);
   }

@@ -223,3 +223,30 @@ export function drawCuts(frame: Frame): void {
     }
   }
 }
+
+/** The edges of a window may be less than a pixel apart. */
+const windowWidthMin = 8;
+
+/** Shades the interval in which the decisive fault must land. Each edge is solid on the lane of its step. */
+export function drawFaultWindow(frame: Frame): void {
+  const { context, palette, rows, model } = frame;
+  const { opens, closes } = model.info.explanation?.experiments?.window ?? {};
+  const seen = opens && closes && stretch(frame, opens.atNs, closes.atNs);
+  if (!seen) return;
+  frame.drawn.add('faultWindow');
+  const width = Math.max(windowWidthMin, seen.width);
+  const x = seen.x - (width - seen.width) / 2;
+  context.fillStyle = alpha(palette.leader, 0.14);
+  context.fillRect(x, 0, width, rows.height);
+  Object.assign(context, { fillStyle: palette.leader, strokeStyle: palette.leader, lineWidth: 1 });
+  context.setLineDash([4, 3]);
+  context.strokeRect(x, -1, width, rows.height + 1);
+  context.setLineDash([]);
+  for (const [step, edge] of [
+    [opens, x],
+    [closes, x + width],
+  ] as const) {
+    const row = rows.list.find(({ lane }) => lane.id >= 0 && lane.name === step?.actor);
+    if (row !== undefined) context.fillRect(edge - 1.5, row.y, 3, row.height - 1);
+  }
+}

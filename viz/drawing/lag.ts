@@ -18,31 +18,47 @@ import { alpha, groupColor, type Palette } from './theme.ts';
 const fullLagMin = 10;
 /** The space above the highest lag, for the labels. */
 const labelHeight = 13;
-/** A lag gets a label if it is this wide, in pixels. */
-const labelledWidthMin = 24;
+/** A smaller area, in pixels, could not be read, and is left out. */
+const readable = { width: 24, height: 6 };
 const lieHeight = 4;
 
-/** By kind, the lag in each pixel column. The disk and the store have only a lag beyond that of the log. */
-type LagColumns = Readonly<Record<LagKind, Float32Array>>;
-
-const columnsOfFrame = new WeakMap<Frame, ReadonlyMap<Row, LagColumns>>();
-
-function lagColumns(frame: Frame): ReadonlyMap<Row, LagColumns> {
-  const known = columnsOfFrame.get(frame);
-  if (known !== undefined) return known;
-  const columns = new Map<Row, LagColumns>();
-  for (const row of frame.rows.list) {
-    const lag = frame.model.lags.get(row.lane.id);
-    if (lag === undefined) continue;
-    const sample = (kind: LagKind): Float32Array =>
-      lastingLags(lag[kind], frame.window.startNs, frame.nsPerPixel, Math.ceil(frame.width));
-    const log = sample('log');
-    const beyondLog = (entries: number, x: number): number => (entries > (log[x] as number) ? entries : 0);
-    columns.set(row, { log, disk: sample('disk').map(beyondLog), applied: sample('applied').map(beyondLog) });
-  }
-  columnsOfFrame.set(frame, columns);
-  return columns;
+/** A stretch of one kind of lag on one lane. */
+interface LagArea extends Episode {
+  readonly row: Row;
+  readonly kind: LagKind;
+  /** The lag in each pixel column of the frame. */
+  readonly lags: Float32Array;
+  /** The height of one entry, in pixels. */
+  scale: number;
 }
+
+const areasOfFrame = new WeakMap<Frame, readonly LagArea[]>();
+
+/** Returns the areas that are large enough to read. A kind counts only where it exceeds those before it. */
+function lagAreas(frame: Frame): readonly LagArea[] {
+  const known = areasOfFrame.get(frame);
+  if (known !== undefined) return known;
+  const wide = frame.rows.list.flatMap((row) => {
+    const lag = frame.model.lags.get(row.lane.id);
+    if (lag === undefined) return [];
+    const covered = new Float32Array(Math.ceil(frame.width));
+    return lagKinds.flatMap((kind) => {
+      const lags = lastingLags(lag[kind], frame.window.startNs, frame.nsPerPixel, covered.length).map(
+        (entries, x) => (entries > (covered[x] as number) ? (covered[x] = entries) : 0),
+      );
+      return episodesOf(lags)
+        .filter(({ start, end }) => end - start >= readable.width)
+        .map((episode): LagArea => ({ ...episode, row, kind, lags, scale: 0 }));
+    });
+  });
+  const fullLag = Math.max(fullLagMin, ...wide.map(peakOf));
+  for (const area of wide) area.scale = (area.row.height - labelHeight - 3) / fullLag;
+  const areas = wide.filter((area) => peakOf(area) * area.scale >= readable.height);
+  areasOfFrame.set(frame, areas);
+  return areas;
+}
+
+const peakOf = ({ lags, peak }: LagArea): number => lags[peak] as number;
 
 function lagColor(palette: Palette, kind: LagKind): string {
   return {
@@ -74,40 +90,29 @@ function episodesOf(lags: Float32Array): Episode[] {
 /** Draws each lag as an area that rises from the bottom of the lane. All members share one scale. */
 export function drawLags(frame: Frame): void {
   const { context, palette } = frame;
-  const columns = lagColumns(frame);
-  const all = [...columns.values()].flatMap((each) => Object.values(each));
-  const fullLag = Math.max(fullLagMin, ...all.map((lags) => lags.reduce((a, b) => Math.max(a, b), 0)));
-  for (const [row, byKind] of columns) {
+  // The areas are opaque, the highest at the back, so that no colours mix.
+  for (const { row, kind, lags, scale, start, end } of lagAreas(frame).toReversed()) {
+    frame.drawn.add(`${kind}Lag`);
     const base = row.y + row.height - 1;
-    const scale = (row.height - labelHeight - 3) / fullLag;
-    for (const kind of lagKinds) {
-      const lags = byKind[kind];
-      const episodes = episodesOf(lags).filter(({ start, end }) => end - start > 1);
-      if (episodes.length === 0) continue;
-      frame.drawn.add(`${kind}Lag`);
-      context.beginPath();
-      for (const { start, end } of episodes) {
-        let y = base;
-        context.moveTo(start, y);
-        for (let x = start; x <= end; x++) {
-          const next = x === end ? base : base - Math.max(1.5, (lags[x] as number) * scale);
-          if (next === y) continue;
-          context.lineTo(x, y);
-          context.lineTo(x, (y = next));
-        }
-      }
-      const color = lagColor(palette, kind);
-      Object.assign(context, {
-        fillStyle: alpha(color, kind === 'log' ? 0.35 : 0.2),
-        strokeStyle: color,
-        lineWidth: 1,
-      });
-      context.fill();
-      // The dashes tell the kinds apart without colour.
-      context.setLineDash({ log: [], disk: [4, 2], applied: [1, 2] }[kind]);
-      context.stroke();
-      context.setLineDash([]);
+    let y = base;
+    context.beginPath();
+    context.moveTo(start, y);
+    for (let x = start; x <= end; x++) {
+      const next = x === end ? base : base - Math.max(1.5, (lags[x] as number) * scale);
+      if (next === y) continue;
+      context.lineTo(x, y);
+      context.lineTo(x, (y = next));
     }
+    const color = lagColor(palette, kind);
+    for (const fill of [palette.background, alpha(color, kind === 'log' ? 0.35 : 0.2)]) {
+      context.fillStyle = fill;
+      context.fill();
+    }
+    Object.assign(context, { strokeStyle: color, lineWidth: 1 });
+    // The dashes tell the kinds apart without colour.
+    context.setLineDash({ log: [], disk: [4, 2], applied: [1, 2] }[kind]);
+    context.stroke();
+    context.setLineDash([]);
   }
 }
 
@@ -118,10 +123,24 @@ interface Label {
   readonly color: string;
   /** Whether to try the left first. */
   readonly isBefore?: boolean;
+  /** The loss that it marks. */
+  readonly loss?: EntryLoss;
+}
+
+/** The x ranges of the marks and labels of the losses that a frame has drawn. */
+const lossesOfFrame = new WeakMap<Frame, { loss: EntryLoss; left: number; right: number }[]>();
+
+/** Returns the loss whose mark or label is at a position of a lane. */
+export function lossAt(frame: Frame, row: Row, x: number, y: number): EntryLoss | undefined {
+  if (y > row.y + labelHeight) return undefined;
+  return lossesOfFrame
+    .get(frame)
+    ?.find(({ loss, left, right }) => loss.lane === row.lane.id && x >= left && x <= right)?.loss;
 }
 
 /** Marks the losses, installed snapshots and lying disks, and labels them and the highest lags. */
 export function drawLogMarks(frame: Frame): void {
+  lossesOfFrame.set(frame, []);
   for (const row of frame.rows.list) {
     if (!frame.model.lives.has(row.lane.id)) continue;
     const slots = new LabelSlots();
@@ -132,12 +151,19 @@ export function drawLogMarks(frame: Frame): void {
   }
 }
 
-function drawLabel(frame: Frame, row: Row, { x, text, color, isBefore }: Label, slots: LabelSlots): void {
+function drawLabel(
+  frame: Frame,
+  row: Row,
+  { x, text, color, isBefore, loss }: Label,
+  slots: LabelSlots,
+): void {
   const { context, palette } = frame;
-  const labelFont = font(10, 600);
+  const labelFont = font(11, 600);
   const width = textWidth(context, labelFont, text);
   const places = isBefore === true ? [x - width - 9, x + 8] : [x + 8, x - width - 9];
   const left = places.find((each) => each >= 0 && each + width <= frame.width && slots.take(each, width, 3));
+  const range = { left: Math.min(x - 5, left ?? x), right: Math.max(x + 5, (left ?? -Infinity) + width) };
+  if (loss !== undefined) lossesOfFrame.get(frame)?.push({ loss, ...range });
   if (left === undefined) return;
   Object.assign(context, { font: labelFont, textAlign: 'left', textBaseline: 'middle', lineWidth: 3 });
   Object.assign(context, { strokeStyle: palette.background, fillStyle: color });
@@ -168,7 +194,7 @@ function markLosses(frame: Frame, row: Row): Label[] {
     context.fillRect(x - 0.5, row.y + 2, 1, row.center - row.y - 6);
     context.fillStyle = palette.background;
     context.fillRect(x - 2.5, row.y + 5.25, 5, 1.5);
-    return { x, color, text: describeLoss(loss) };
+    return { x, color, text: describeLoss(loss), loss };
   });
 }
 
@@ -204,20 +230,13 @@ function markLies(frame: Frame, row: Row): Label[] {
 
 /** Labels the peak of each wide lag, the highest first. */
 function lagLabels(frame: Frame, row: Row): Label[] {
-  const columns = lagColumns(frame).get(row);
-  if (columns === undefined) return [];
-  return lagKinds
-    .flatMap((kind) =>
-      episodesOf(columns[kind])
-        .filter(({ start, end }) => end - start >= labelledWidthMin)
-        .map(({ peak }) => ({ kind, x: peak, entries: columns[kind][peak] as number })),
-    )
-    .filter(({ entries }) => entries > 1)
-    .sort((a, b) => b.entries - a.entries)
-    .map(({ kind, x, entries }) => ({
-      x,
+  return lagAreas(frame)
+    .filter((area) => area.row === row && peakOf(area) > 1)
+    .sort((a, b) => peakOf(b) - peakOf(a))
+    .map((area) => ({
+      x: area.peak,
       color: frame.palette.muted,
-      text: describeLag(kind, entries),
+      text: describeLag(area.kind, peakOf(area)),
       isBefore: true,
     }));
 }

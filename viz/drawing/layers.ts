@@ -7,7 +7,7 @@ import { type RareSort, rareSorts } from '../model/rare.ts';
 import { visitColumns } from '../model/trace.ts';
 import { drawCharts } from './charts.ts';
 import { drawDisk } from './disk.ts';
-import { drawCuts, drawFlags } from './faults.ts';
+import { drawCuts, drawFaultWindow, drawFlags } from './faults.ts';
 import { type Detail, drawCone, type Frame } from './frame.ts';
 import { drawLags, drawLogMarks } from './lag.ts';
 import type { LegendKey } from './legend_keys.ts';
@@ -27,6 +27,7 @@ const layers: readonly ((frame: Frame) => void)[] = [
   drawCuts,
   drawCharts,
   drawLags,
+  drawFaultWindow,
   drawBands,
   drawRareMarks,
   drawLogMarks,

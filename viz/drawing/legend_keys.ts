@@ -1,7 +1,8 @@
 /**
- * The kinds of mark on the timeline. A layer reports those that it drew, and page/legend.ts explains them.
+ * The kinds of mark on the timeline. A layer reports those that it drew, and panels/legend.ts explains them.
  */
 export type LegendKey =
+  | 'faultWindow'
   // Machines
   | 'running'
   | 'leader'

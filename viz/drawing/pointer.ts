@@ -9,13 +9,15 @@ import {
   describeOperationById,
   describeSpan,
 } from '../model/describe_event.ts';
+import { describeLoss } from '../model/describe_log.ts';
 import type { Flag } from '../model/flags.ts';
 import { spanAt } from '../model/members.ts';
 import { firstEndingAfter, type Operation } from '../model/operations.ts';
-import { translated, translatedMessage } from '../model/text.ts';
+import { t, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound, type TimeIndex } from '../model/trace.ts';
 import { describeCharts } from './charts.ts';
 import { flagAt } from './faults.ts';
+import { lossAt } from './lag.ts';
 import { markedSorts } from './layers.ts';
 import { syncNear } from './disk.ts';
 import { h } from './dom.ts';
@@ -75,7 +77,7 @@ function local(overlay: Element, event: MouseEvent): { readonly x: number; reado
 function describeHit(session: Session, picked: HitTarget): string {
   const { model } = session;
   if (picked.kind === 'operation') return describeOperationById(model, picked.operation.id);
-  if (picked.kind === 'chart') return picked.text;
+  if (picked.kind === 'text') return picked.text;
   if (picked.kind === 'service') return translatedMessage(picked.label);
   if (picked.kind === 'flag')
     return translatedMessage(picked.flag.description) || translated(picked.flag.label);
@@ -202,7 +204,7 @@ export type HitTarget =
   | { readonly kind: 'operation'; readonly event: number; readonly operation: Operation }
   | { readonly kind: 'flag'; readonly event: number; readonly flag: Flag }
   | ({ readonly kind: 'service' } & ServiceEvent)
-  | { readonly kind: 'chart'; readonly event: -1; readonly atNs: number; readonly text: string }
+  | { readonly kind: 'text'; readonly event: number; readonly atNs: number; readonly text: string }
   | { readonly kind: 'event'; readonly event: number }
   | { readonly kind: 'span'; readonly event: number; readonly lane: LaneId; readonly atNs: number };
 
@@ -218,7 +220,7 @@ export function pick(frame: Frame, x: number, y: number): HitTarget | null {
     (candidate) => laneY >= candidate.y && laneY < candidate.y + candidate.height,
   );
   const atNs = frame.window.startNs + x * frame.nsPerPixel;
-  if (row?.chart !== undefined) return { kind: 'chart', event: -1, atNs, text: describeCharts(frame, atNs) };
+  if (row?.chart !== undefined) return { kind: 'text', event: -1, atNs, text: describeCharts(frame, atNs) };
   if (row?.lane.kind === 'world') {
     const flag = flagAt(frame, row, x, laneY);
     return flag === undefined ? null : { kind: 'flag', event: flag.event, flag };
@@ -226,6 +228,11 @@ export function pick(frame: Frame, x: number, y: number): HitTarget | null {
   const operation = row?.lane.kind === 'client' ? pickOperation(frame, row, x, laneY) : null;
   if (operation !== null) return operation;
   if (row !== undefined && isMachine(row.lane)) {
+    const loss = lossAt(frame, row, x, laneY);
+    if (loss !== undefined) {
+      const text = t`${row.lane.name}: ${describeLoss(loss)}, ${loss.committedCount} of them committed`;
+      return { kind: 'text', event: loss.event, atNs: loss.atNs, text };
+    }
     const reported = serviceEventNear(frame, row, x, laneY);
     if (reported !== undefined) return { kind: 'service', ...reported };
     const sync = Math.abs(laneY - diskY(row)) < 5 ? syncNear(frame, row, x) : undefined;

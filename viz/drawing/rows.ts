@@ -1,7 +1,7 @@
 /**
  * The timeline's vertical layout. The fault lane is at the top, followed by the charts and the
- * machines. Below them are lanes for clients, keys or watches, as the user chooses. The last three functions
- * return positions within a lane, which several drawing layers need.
+ * machines. Below them are lanes for clients, keys or watches, as the user chooses. In a failing run the charts
+ * come last. The last three functions return positions within a lane, which several drawing layers need.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { Role } from '../model/members.ts';
@@ -46,6 +46,8 @@ const chartHeight = { min: 28, max: 48 };
 const latencyFactor = 2;
 /** In a lower viewport, as in a comparison, the charts would leave no space for the machines. */
 const chartsFromHeight = 340;
+/** A failing run keeps only its first chart, unless its machines get this height beside all of them. */
+const roomyMemberHeight = 80;
 const memberHeight = { min: 40, max: 128 };
 /**
  * A machine without Raft roles needs less height: only enough for its log output above its band and its disk
@@ -64,7 +66,8 @@ const sectionGap = 10;
  *
  * `lower` holds the lanes below the machines (default: one per client). `calls` maps a machine's lane id to
  * the rows that show its outgoing calls, which go directly below that machine. `charts` go below the fault
- * lane, if there is space. The fault lane then also grows, to keep `faults` overlapping faults apart.
+ * lane, if there is space. The fault lane then also grows, to keep `faults` overlapping faults apart. If
+ * the run `hasFailed`, the charts go last.
  */
 export function layOutRows(
   lanes: readonly Lane[],
@@ -73,6 +76,7 @@ export function layOutRows(
   calls: ReadonlyMap<number, readonly LowerLane[]> = new Map(),
   charts: readonly LowerLane[] = [],
   faults = 0,
+  hasFailed = false,
 ): Rows {
   const lines = clamp(availableHeight < chartsFromHeight ? 0 : faults, faultLines);
   const worldHeight = lines * faultLineHeight + ticksHeight;
@@ -92,6 +96,8 @@ export function layOutRows(
     (free - clients.length * clientShare) / Math.max(1, members.length),
     memberHeight,
   );
+  if (hasFailed && shownCharts.length > 1 && memberShare < roomyMemberHeight)
+    return layOutRows(lanes, availableHeight, lower, calls, charts.slice(0, 1), faults, hasFailed);
   const list: Row[] = [];
   let y = 0;
   const place = ({ lane, ...drawn }: LowerLane, height: number): void => {
@@ -99,13 +105,17 @@ export function layOutRows(
     y += height;
   };
   for (const lane of worlds) place({ lane }, worldHeight);
-  for (const chart of shownCharts) place(chart, sharesOf(chart) * chartShare);
+  const placeCharts = (): void => {
+    for (const chart of shownCharts) place(chart, sharesOf(chart) * chartShare);
+  };
+  if (!hasFailed) placeCharts();
   for (const lane of members) {
     place({ lane }, lane.kind === 'machine' ? clamp(memberShare, machineHeight) : memberShare);
     for (const track of calls.get(lane.id) ?? []) place(track, callHeight);
   }
   if (clients.length > 0) y += sectionGap;
   for (const lane of clients) place(lane, clientShare);
+  if (hasFailed) placeCharts();
   return { list, byLane: new Map(list.map((row) => [row.lane.id, row])), height: y };
 }
 
@@ -164,8 +174,7 @@ export function callLanes(model: RunModel): ReadonlyMap<number, readonly LowerLa
 }
 
 /**
- * Returns the lanes of the charts. A recorded history, a suite of tests and a run without operations and
- * messages have none.
+ * Returns the lanes of the charts that are not empty. A recorded history and a suite of tests have none.
  */
 export function chartLanes({ info, metrics }: RunModel): readonly LowerLane[] {
   const names =
@@ -174,10 +183,14 @@ export function chartLanes({ info, metrics }: RunModel): readonly LowerLane[] {
       : [metrics.subject === 'calls' ? t`calls` : t`throughput`, t`latency`, t`errors`];
   const isService = !isRecordedHistory(info) && !isSuiteRun(info.activity);
   if (!isService || metrics.servedNs.length + metrics.errorNs.length === 0) return [];
-  return (['throughput', 'latency', 'errors'] as const).map((chart, i) => ({
-    lane: { id: firstChartId - i, kind: 'client', name: names[i] as string },
-    chart,
-  }));
+  const { latencyNs, errorLatencyNs, errorNs } = metrics;
+  // The first chart also marks the outages.
+  const isEmpty = [false, latencyNs.length + errorLatencyNs.length === 0, errorNs.length === 0];
+  return (['throughput', 'latency', 'errors'] as const).flatMap((chart, i) =>
+    isEmpty[i] === true
+      ? []
+      : { lane: { id: firstChartId - i, kind: 'client', name: names[i] as string }, chart },
+  );
 }
 
 function kept<Lanes>(

@@ -50,7 +50,8 @@ export class Timeline {
   height = 0;
   frame: Frame | null = null;
   private readonly canvas = h('canvas', { class: 'lanes' });
-  private readonly gutter = h('div', { class: 'gutter' });
+  private readonly moment = h('div', { class: 'gutter-moment' });
+  private readonly gutter = h('div', { class: 'gutter' }, this.moment);
   private readonly axis: Selection<SVGGElement, unknown, null, undefined>;
   private readonly session: Session;
   private readonly theme: Theme;
@@ -153,6 +154,7 @@ export class Timeline {
       callLanes(model),
       chartLanes(model),
       overlappingFaults(model.flags),
+      model.info.verdict.violations.length > 0,
     );
     this.scrollBy(0);
   }
@@ -196,6 +198,8 @@ export class Timeline {
   private drawOverlay(): void {
     if (this.frame === null) return;
     drawGutter(this.gutter, this.frame, momentNs(this.session), this.session);
+    const moment = describeMoment(this.session);
+    if (moment !== this.moment.textContent) this.moment.textContent = moment;
     drawOverlay(this.overlay, this.frame, this.session);
   }
 
@@ -249,6 +253,13 @@ export function momentNs({ selected, model, cursorNs, playheadNs, window, live }
   if (playheadNs >= 0) return playheadNs;
   if (selected >= 0) return model.trace.timesNs[selected] as number;
   return live ? window.endNs : window.startNs;
+}
+
+/** Says which time the machines' states beside the lanes refer to. Returns '' if there is no machine. */
+export function describeMoment(session: Session): string {
+  return session.model.machines.length === 0
+    ? ''
+    : t`states at ${(momentNs(session) / 1e9).toFixed(3)}\u00a0s`;
 }
 
 function anchorAt(x: number, width: number): string {

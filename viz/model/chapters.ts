@@ -150,16 +150,27 @@ function flagLine({ trace }: RunModel, flag: Flag): ChapterLine | [] {
 const simultaneousNs = 50_000_000;
 
 function outageLine(outage: DetailedOutage, faultsNs: readonly number[]): ChapterLine {
-  const { startNs, endNs, end, event, servesLocally } = outage;
+  const { startNs, endNs, event } = outage;
   // A request that was sent just before a fault may be the first to fail. Its outage would otherwise be in
   // the chapter before that fault.
   const placeNs =
     faultsNs.find((faultNs) => faultNs >= startNs && faultNs < startNs + simultaneousNs) ?? startNs;
-  const describe = (): string => {
-    const length = translatedMessage(describeOutage({ durationNs: endNs - startNs, end }));
-    return servesLocally
-      ? t`nothing that needs a quorum is served for ${length}`
-      : t`nothing is served for ${length}`;
-  };
+  const describe = (): string => outageLabels(outage)[0];
   return { kind: 'outage', atNs: startNs, placeNs, endNs, event, weight: endNs - startNs, describe };
+}
+
+/** Describes an outage in a sentence, and by its length alone. */
+export function outageLabels({
+  startNs,
+  endNs,
+  end,
+  servesLocally,
+}: Omit<DetailedOutage, 'target' | 'leader'>): [long: string, short: string] {
+  const length = translatedMessage(describeOutage({ durationNs: endNs - startNs, end }));
+  return [
+    servesLocally
+      ? t`nothing that needs a quorum is served for ${length}`
+      : t`nothing is served for ${length}`,
+    length,
+  ];
 }

@@ -1,21 +1,24 @@
 /**
  * Finds the events that match a query. Filters read the trace's columns. Words are looked up in an event's
- * text: its cells in the event table, in each language that has been loaded, with its strings and its
- * captured detail. The result is the first of these that is not empty:
+ * text: its cells in the event table, in each language that has been loaded, with its strings, its
+ * captured detail, and what the summary, the report and the lanes print for it. The result is the first of
+ * these that is not empty:
  *
- *     1. the events that pass the filters, and have the words as one phrase
+ *     1. the events that pass the filters, and have the words as one phrase, with its numbers whole
  *     2. the events that pass the filters, and have each of the words
  *     3. the events that have the whole query as a phrase, because a log line may contain `key:7` or `t:x`
+ *     4. the events that pass the filters, and have the only word within a longer one
  */
 import { matchesWildcards } from '../../sim/base/wildcards.ts';
 import { argument, Kind, kindSchemas, textPositions } from '../../sim/trace/kinds.ts';
+import { type ChapterLine, chaptersOf } from './chapters.ts';
 import { searchableDetail } from './detail.ts';
 import { argumentCells, tableCells } from './event_rows.ts';
-import { groupNames, isOwn, typeOf } from './messages.ts';
+import { groupNames, isOwn, messageChip, typeOf } from './messages.ts';
 import { keyIn } from './operations.ts';
 import type { RunModel } from './run_model.ts';
 import { normalized, type Query, type QueryField } from './search_query.ts';
-import { inEachLanguage, plainName, translated } from './text.ts';
+import { inEachLanguage, plainName, translated, translatedMessage } from './text.ts';
 
 type EventTest = (event: number) => boolean;
 
@@ -34,6 +37,7 @@ export class Finder {
   private readonly model: RunModel;
   private texts: (string | undefined)[] | null = null;
   private detail: ReadonlyMap<number, string> | null = null;
+  private labels: ReadonlyMap<number, readonly Label[]> | null = null;
 
   constructor(model: RunModel) {
     this.model = model;
@@ -48,13 +52,17 @@ export class Finder {
     if (text === '') return new Int32Array(0);
     const phrase = words.join(' ');
     const tests = this.filterTests(query);
-    const wordTests = words.map(wordTest);
+    const [hasPhrase, wordTests] = [phraseTest(phrase), words.map(wordTest)];
     const passes: EventTest = (event) => tests.every((test) => test(event));
     const hasEachWord: EventTest = (event) => wordTests.every((test) => test(this.textOf(event)));
     const attempts: (EventTest | false)[] = [
-      error === '' && ((event) => passes(event) && (phrase === '' || this.textOf(event).includes(phrase))),
+      error === '' && ((event) => passes(event) && (phrase === '' || hasPhrase(this.textOf(event)))),
       error === '' && words.length > 1 && ((event) => passes(event) && hasEachWord(event)),
       phrase !== text && ((event) => this.textOf(event).includes(text)),
+      error === '' &&
+        words.length === 1 &&
+        /^\d|\d$/.test(phrase) &&
+        ((event) => passes(event) && this.textOf(event).includes(phrase)),
     ];
     for (const attempt of attempts) {
       const hits = attempt === false ? null : yield* this.scan(attempt);
@@ -84,8 +92,15 @@ export class Finder {
     const { model } = this;
     const { trace } = model;
     this.detail ??= searchableDetail(model);
-    const parts = inEachLanguage(
-      () => `${tableCells(model, event, -1).join(' ')}${partEnd}${argumentCells(model, event).join(' ')}`,
+    this.labels ??= Map.groupBy(labelsOf(model), (label) => label.event);
+    const [labels = [], row] = [this.labels.get(event), model.messages.rowOfEvent[event] ?? -1];
+    const parts = inEachLanguage(() =>
+      [
+        tableCells(model, event, -1).join(' '),
+        argumentCells(model, event).join(' '),
+        row < 0 ? '' : messageChip(trace, model.messages, row),
+        ...labels.map(({ describe }) => describe()),
+      ].join(partEnd),
     );
     for (const position of textPositions[trace.kinds[event] as number] ?? [])
       parts.push(trace.text(event, position));
@@ -169,6 +184,30 @@ export class Finder {
       return known.get(id) === true;
     };
   }
+}
+
+/** A text that the page prints for an event, outside the event table. */
+type Label = Pick<ChapterLine, 'event' | 'describe'>;
+
+/** Returns the lines of the summary, the labels of the fault lane and the steps of the report. */
+function labelsOf(model: RunModel): Label[] {
+  const { steps = [] } = model.info.explanation ?? {};
+  return [
+    ...chaptersOf(model).flatMap(({ incidents }) => incidents),
+    ...model.flags.map(({ event, shortDescription }) => ({
+      event,
+      describe: () => translatedMessage(shortDescription),
+    })),
+    ...steps.map(({ events: [event = -1], label }) => ({ event, describe: () => translatedMessage(label) })),
+  ];
+}
+
+/** Returns a test of whether a text has a phrase. A number at either end must not go on: 16 is not 160. */
+function phraseTest(phrase: string): (text: string) => boolean {
+  const before = /^\d/.test(phrase) ? String.raw`(?<!\d[.,]?)` : '';
+  const after = /\d$/.test(phrase) ? String.raw`(?![.,]?\d)` : '';
+  const pattern = new RegExp(before + RegExp.escape(phrase) + after);
+  return (text) => pattern.test(text);
 }
 
 /** Returns a test of whether a text has a word. A number must not be part of a longer number or of a name. */

@@ -3,7 +3,7 @@
  * the fault lane, so this module works out which lane shows it. drawing/operations.ts draws them.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
-import { parseLogLine } from '../../sim/trace/log_formats.ts';
+import { parseLogLine, withoutColours } from '../../sim/trace/log_formats.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import { formatValue } from './operations.ts';
 import { plainName, t } from './text.ts';
@@ -58,13 +58,14 @@ export function logLane(trace: TraceView, lanes: readonly Lane[], event: number)
 /** The fields that JSON loggers add to every line. */
 const loggerFields = new Set(['level', 'time', 'timestamp', 'pid', 'hostname', 'v', 'msg', 'message']);
 
-/** Formats a JSON log line as its message and its own fields: `paid order=7`. Other lines are unchanged. */
-export function formatLogLine(text: string): string {
+/** Formats a log line without its colour codes, and one of JSON as its message and own fields: `paid order=7`. */
+export function formatLogLine(line: string): string {
+  const text = withoutColours(line);
   if (!text.startsWith('{"')) return text;
   const { message, fields } = parseLogLine(text, undefined, () => []);
   if (message.startsWith('{')) return text;
   const own = Object.entries(fields).filter(([name, value]) => !loggerFields.has(name) && value !== message);
-  return [message, ...own.map(([name, value]) => `${name}=${formatValue(value)}`)].join(' ');
+  return [withoutColours(message), ...own.map(([name, value]) => `${name}=${formatValue(value)}`)].join(' ');
 }
 
 const valuesMax = 7;

@@ -373,7 +373,7 @@ function sqlLabel(messages: MessageTable, row: number): string | undefined {
   return isToServer === true ? t`SQL request` : t`SQL response`;
 }
 
-/** Returns a short arrow label, such as "append 12 +3", "vote? term 4" or "op 17". */
+/** Returns a short arrow label, such as "append 13–15", "vote? term 4" or "op 17". */
 export function messageChip(
   trace: TraceView,
   messages: MessageTable,
@@ -391,7 +391,8 @@ export function messageChip(
   const reject = trace.arg(send, sendReject) === 1 ? t` no` : '';
   switch (name) {
     case 'MsgApp':
-      return entries > 0 ? t`append ${index} +${entries}` : t`append ${index}`;
+      if (entries === 0) return t`empty append`;
+      return t`append ${entries === 1 ? index + 1 : `${index + 1}\u2013${index + entries}`}`;
     case 'MsgAppResp':
       return t`ack ${index}${reject}`;
     case 'MsgVote':

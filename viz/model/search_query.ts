@@ -3,6 +3,7 @@ import { inEachLanguage, t } from './text.ts';
 
 const queryFields = ['node', 'kind', 'type', 'key', 'op', 'term', 'drop', 'event'] as const;
 export type QueryField = (typeof queryFields)[number];
+const numberFields: ReadonlySet<QueryField> = new Set(['op', 'term', 'event']);
 
 /**
  * A parsed query, such as `link was cut node:n1 type:append,vote t:100ms..2s`. All of it is in lower case.
@@ -56,7 +57,10 @@ export function parseQuery(typed: string): Query {
       else rangesNs.push(range);
     } else if (field === undefined) words.push(part);
     else {
-      const values = value
+      // The page prints a number with commas between its thousands.
+      const values = (
+        /^\d{1,3}(?:,\d{3})+$/.test(value) && numberFields.has(field) ? value.replaceAll(',', '') : value
+      )
         .split(/[,\uff0c]/)
         .filter(Boolean)
         .map((each) => valueOf(field, each));
@@ -77,7 +81,7 @@ function valueOf(field: QueryField, value: string): string | null {
     if (['true', ...inEachLanguage(() => t`yes`)].includes(value)) return 'true';
     return ['false', ...inEachLanguage(() => t`no`)].includes(value) ? 'false' : null;
   }
-  if (field !== 'op' && field !== 'term' && field !== 'event') return value;
+  if (!numberFields.has(field)) return value;
   const [, digits] = /^(?:op)?(\d+)$/.exec(value) ?? [];
   return digits === undefined ? null : String(Number(digits));
 }

@@ -4,6 +4,7 @@ import { windowAround, zoomWindow } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import type { StagePosition } from '../drawing/stage_position.ts';
 import { otherEnd } from '../model/messages.ts';
+import { carriedOperations, originOf } from '../model/operation_path.ts';
 import type { RareSort } from '../model/rare.ts';
 import { translatable } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
@@ -111,8 +112,8 @@ export const commands: readonly Command[] = [
     const { trace, messages, effects } = session.model;
     if (session.selected >= 0) goIfAny(go, otherEnd(trace, messages, effects, session.selected));
   }),
-  command('[', '[', translatable('what caused it'), ({ session, go }) => {
-    if (session.selected >= 0) goIfAny(go, session.model.trace.causes[session.selected] as number);
+  command('[', '[', translatable('what caused it'), ({ session: { model, selected }, go }) => {
+    if (selected >= 0) goIfAny(go, originOf(model, selected, carriedOperations(model, selected)));
   }),
   command(']', ']', translatable('what it caused'), ({ session, go }) => {
     if (session.selected >= 0) goIfAny(go, session.model.effects.of(session.selected)[0] ?? -1);

@@ -3,7 +3,7 @@ import { h } from '../drawing/dom.ts';
 import { fieldNames } from '../model/search_query.ts';
 import { t, translated } from '../model/text.ts';
 import { commands, setSingleKeys, singleKeysOn } from './commands.ts';
-import { fullLegend } from './legend.ts';
+import { fullLegend } from '../panels/legend.ts';
 
 /** Creates the dialog with the keyboard shortcuts, pointer controls, search syntax and legend. */
 export function helpDialog(): {

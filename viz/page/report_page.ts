@@ -3,7 +3,7 @@
  *
  *     what failed       the test, its seed, the violation's headline and the command that reproduces it
  *     what led to it    the sequence diagram, next to the nearest passing run
- *     why               the faults, and the selected step's source and messages
+ *     why               what replays show, the faults, and the selected step's source and messages
  *
  * Its links to the timeline are ordinary links, so the browser's Back button returns to the report.
  */
@@ -24,6 +24,7 @@ import { languageSwitch, logo } from './header.ts';
 import { timelineLink } from './link.ts';
 import { faultSummary } from '../report/fault_summary.ts';
 import { figureOf } from '../report/figures.ts';
+import { findingsSection } from '../report/findings.ts';
 import { reportHeadline } from '../report/report_headline.ts';
 import { firstSelection, windowOfSteps } from '../report/rows.ts';
 import { SequenceDiagram } from '../report/sequence_diagram.ts';
@@ -42,14 +43,15 @@ export function reportPage(
   const { failure } = summaryOf(model.info);
   const explanation = failure?.message === undefined ? withoutMessageRow(explained) : explained;
   const fitted = windowOfSteps(explanation, model);
-  const linkTo = ({ events: [event], atNs }: Step): HTMLElement | null => {
-    if (event === undefined) return null;
-    const eventNs = model.trace.timesNs[event] ?? atNs;
+  const addressOf = (event: number): string => {
+    const eventNs = model.trace.timesNs[event] ?? fitted.startNs;
     const { startNs, endNs } = fitted;
     const isInside = eventNs >= startNs && eventNs <= endNs;
     const window = isInside ? fitted : windowAround(eventNs, eventNs, model.durationNs, endNs - startNs);
-    return h('a', { href: timelineLink(new URL(location.href), window, event) }, t`In the timeline`);
+    return timelineLink(new URL(location.href), window, event);
   };
+  const linkTo = ({ events: [event] }: Step): HTMLElement | null =>
+    event === undefined ? null : h('a', { href: addressOf(event) }, t`In the timeline`);
   const details = h('section', { class: 'step-details', 'aria-label': t`Selected step`, tabindex: 0 });
   const side = h(
     'div',
@@ -99,7 +101,14 @@ export function reportPage(
     'div',
     { class: 'report' },
     reportTop({ outcome: 'failed', name: explanation.test, seed: explanation.seed }, fitted, theme),
-    h('main', {}, failure ? reportHeadline(model.info, failure) : null, diagram.element, side),
+    h(
+      'main',
+      {},
+      failure ? reportHeadline(model.info, failure) : null,
+      findingsSection(explanation, addressOf),
+      diagram.element,
+      side,
+    ),
     dock?.element,
   );
   return { element, view };

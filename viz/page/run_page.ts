@@ -30,7 +30,7 @@ import { TransportBar } from '../panels/transport.ts';
 import { violationPanel } from '../panels/violation_panel.ts';
 import { attachKeys, adjacentEvent } from './commands.ts';
 import { header } from './header.ts';
-import { legend } from './legend.ts';
+import { legend } from '../panels/legend.ts';
 import { reportLink } from './link.ts';
 import { copyLink, runAddress, runView } from './run_address.ts';
 

@@ -19,6 +19,7 @@ import { describeCarriers, describePathStep } from '../model/describe_log.ts';
 import { appliedFaults, clockAt, isAccurate } from '../model/faults.ts';
 import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '../model/messages.ts';
 import { logLane } from '../model/logs.ts';
+import { carriedOperations, originOf } from '../model/operation_path.ts';
 import type { Operation } from '../model/operations.ts';
 import { formatCount, translatable, plainName, t, translated, translatedMessage } from '../model/text.ts';
 import { detailOf, serviceEventsAt, sourceOfEvent } from '../model/detail.ts';
@@ -71,16 +72,19 @@ export function eventPanel(session: Session, go: (event: number) => void, inside
   );
   const rows = argumentRows(model, event);
   const source = sourceOfEvent(model, event);
+  const carried = carriedOperations(model, event);
+  const origin = originOf(model, event, carried);
   return [
     serviceSection(session, event),
     head,
     ...(operation === undefined
       ? []
       : [operationSection(session, operation), pathSection(session, operation, go)]),
+    carriedSection(session, carried, origin, go),
     source && sourceSection(source),
     ...payloadSections(detailOf(model, event) ?? {}),
     ...(rows.length === 0 ? [] : [section(t`Arguments`, facts(rows))]),
-    chainSection(session, event, go),
+    chainSection(session, event, origin, go),
     coneSection(session),
     ...machineSections(session, event, go),
     inside,
@@ -161,7 +165,33 @@ function operationSection(session: Session, operation: Operation): HTMLElement {
   );
 }
 
-function chainSection(session: Session, event: number, go: (event: number) => void): HTMLElement {
+/** Links to the operations in a message or an append. `origin` is the event to which `[` leads. */
+function carriedSection(
+  { model }: Session,
+  carried: readonly Operation[],
+  origin: number,
+  go: (event: number) => void,
+): HTMLElement | null {
+  if (carried.length === 0) return null;
+  const links = carried.slice(0, effectsMax).map(({ id, lane, label, invokeEvent }) => {
+    const link = jump(`${laneName(model, lane)}: ${label} `, t`op ${id}`, () => go(invokeEvent));
+    if (invokeEvent === origin) link.lastElementChild?.append(h('kbd', {}, '['));
+    return link;
+  });
+  const more = carried.length - links.length;
+  return section(
+    t`Operations that it carries`,
+    ...links,
+    more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
+  );
+}
+
+function chainSection(
+  session: Session,
+  event: number,
+  origin: number,
+  go: (event: number) => void,
+): HTMLElement {
   const { model } = session;
   const { trace, effects } = model;
   const link = (to: number): HTMLElement =>
@@ -184,7 +214,7 @@ function chainSection(session: Session, event: number, go: (event: number) => vo
     .slice(0, siblingsMax);
   return section(
     t`Cause and effect`,
-    h('h4', {}, t`caused by `, h('kbd', {}, '[')),
+    h('h4', {}, t`caused by `, origin === cause ? h('kbd', {}, '[') : null),
     cause < 0 ? h('p', { class: 'quiet' }, t`nothing in the trace`) : link(cause),
     ...(other >= 0 && other !== cause && !caused.includes(other)
       ? [h('h4', {}, t`other end `, h('kbd', {}, 'M')), link(other)]

@@ -137,7 +137,10 @@ export class Inspector {
       session.selected < 0
         ? [...this.summary.render(checkList(session)), ...this.runSections]
         : eventPanel(session, this.go, this.inside.update());
+    const hadKeyboard = this.body.querySelector(':focus-visible') !== null;
     replaceChildren(this.body, ...panel);
+    if (hadKeyboard && !this.body.contains(document.activeElement))
+      this.element.focus({ preventScroll: true });
     this.body.scrollTop = 0;
     this.element.classList.toggle('has-selection', session.selected >= 0);
   }

@@ -13,7 +13,7 @@ import { Ring, type RingView } from '../drawing/ring.ts';
 import { inkOn, type Palette, type Rgb, rgbOf } from '../drawing/theme.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t } from '../model/text.ts';
-import { type Picture, pngOf } from './svg_picture.ts';
+import { asXml, type Picture, pngOf } from './svg_picture.ts';
 
 /** The state of the cluster animation at the moment when the user shares it. */
 export interface SharedAnimation {
@@ -186,7 +186,7 @@ function pictureAt(
     news,
     ring,
   );
-  return { text: new XMLSerializer().serializeToString(whole), width, height };
+  return { text: asXml(new XMLSerializer().serializeToString(whole)), width, height };
 }
 
 // --- Encoding a clip as a GIF

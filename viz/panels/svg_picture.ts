@@ -9,8 +9,9 @@ import { font, type Frame } from '../drawing/frame.ts';
 import { drawFrame } from '../drawing/layers.ts';
 import type { Pen } from '../drawing/pen.ts';
 import type { Session } from '../drawing/session.ts';
-import { momentNs, rowName, stateText } from '../drawing/timeline.ts';
+import { describeMoment, momentNs, rowName, stateText } from '../drawing/timeline.ts';
 import { t, tickText } from '../model/text.ts';
+import { standaloneLegend } from './legend.ts';
 
 const gutterWidth = 124;
 const headHeight = 34;
@@ -22,23 +23,53 @@ export interface Picture {
   readonly height: number;
 }
 
-/** Renders the visible time range as SVG, with all lanes, their names and the axis. */
+/** Renders the visible time range as SVG, with all lanes, their names, the axis and the legend. */
 export function viewSvg(session: Session, shown: Frame): Picture {
   const width = gutterWidth + shown.width;
-  const height = headHeight + axisHeight + shown.rows.height;
   const ruler = document.createElement('canvas').getContext('2d');
   const pen = new SvgPen(ruler);
-  const frame: Frame = { ...shown, context: pen, scrollY: 0, height: shown.rows.height };
+  const frame: Frame = { ...shown, context: pen, scrollY: 0, height: shown.rows.height, drawn: new Set() };
   drawFrame(frame);
   const title = titleOf(session, shown);
+  const lanesEnd = headHeight + axisHeight + shown.rows.height;
+  const legend = legendSvg(frame, ruler, lanesEnd + 8, width);
+  const height = legend.bottom + 8;
   const lanes = `<g transform="translate(${gutterWidth} ${headHeight + axisHeight})"><svg width="${shown.width}" height="${shown.rows.height}">${pen.finish()}</svg></g>`;
   const text =
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img">` +
     `<title>${escaped(title)}</title>` +
     `<rect width="${width}" height="${height}" fill="${shown.palette.background}"/>` +
     margins(session, frame, title) +
-    `${lanes}</svg>\n`;
-  return { text, width, height };
+    `${lanes}${legend.text}</svg>\n`;
+  return { text: asXml(text), width, height };
+}
+
+/** Replaces the characters that XML cannot hold, even escaped: most control characters, and lone surrogates. */
+export function asXml(markup: string): string {
+  // oxlint-disable-next-line no-control-regex
+  return markup.replaceAll(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/gu, '\ufffd');
+}
+
+const legendLineHeight = 18;
+
+/** Returns the markup of the frame's legend, in lines from `top` on, and the y at which it ends. */
+function legendSvg(
+  { drawn, palette }: Frame,
+  ruler: CanvasRenderingContext2D | null,
+  top: number,
+  width: number,
+): { readonly text: string; readonly bottom: number } {
+  const pen = Object.assign(new SvgPen(ruler), { font: font(11), fillStyle: palette.muted });
+  let [x, y] = [12, top];
+  const marks = standaloneLegend(drawn).map(({ label, mark }) => {
+    const length = 26 + pen.measureText(label).width;
+    if (x + length > width) [x, y] = [12, y + legendLineHeight];
+    pen.fillText(label, x + 26, y + 12);
+    const placed = `<g transform="translate(${short(x)} ${y})">${mark}</g>`;
+    x += length + 12;
+    return placed;
+  });
+  return { text: marks.join('') + pen.finish(), bottom: y + legendLineHeight };
 }
 
 function titleOf({ model, window }: Session, { nsPerPixel, width }: Frame): string {
@@ -63,6 +94,7 @@ function margins(session: Session, frame: Frame, title: string): string {
     write(tickText(atNs, step), gutterWidth + x, headHeight + axisHeight - 9, 11, 400, palette.muted);
   }
   pen.textAlign = 'start';
+  write(describeMoment(session), 12, headHeight + axisHeight - 9, 10, 400, palette.muted);
   for (const row of rows.list) {
     const y = headHeight + axisHeight + row.center;
     const isMember = isMachine(row.lane);
@@ -295,5 +327,9 @@ function short(value: number): string {
 }
 
 function escaped(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('"', '&quot;');
+  return text
+    .replaceAll('&', '&amp;')
+    .replaceAll('<', '&lt;')
+    .replaceAll('>', '&gt;')
+    .replaceAll('"', '&quot;');
 }

@@ -5,7 +5,7 @@
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { h } from '../drawing/dom.ts';
+import { h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { SessionChange, Session } from '../drawing/session.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
@@ -13,6 +13,7 @@ import { explanationOf } from '../model/evidence.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import { describeStep } from '../report/describe_step.ts';
+import { findingsSection } from '../report/findings.ts';
 import { jump, section } from '../drawing/parts.ts';
 
 interface Cause {
@@ -44,8 +45,14 @@ export function whyPanel(session: Session): HTMLElement {
   };
   const follow = (change: SessionChange): void => {
     if (change === 'violation') {
-      causes = causesOf(model, model.info.verdict.violations[Math.max(0, session.violation)] as Violation);
-      place.replaceChildren(section(t`What led to it`, ...causes.map(step)));
+      const violation = model.info.verdict.violations[Math.max(0, session.violation)] as Violation;
+      const explanation = explanationOf(model, violation);
+      causes = causesOf(model, violation);
+      replaceChildren(
+        place,
+        explanation && findingsSection(explanation),
+        section(t`What led to it`, ...causes.map(step)),
+      );
     } else if (change !== 'selection') return;
     const at = causes.findIndex(({ event }) => event === session.selected);
     place.hidden = causes.length < 2 || (session.selected >= 0 && at < 0);

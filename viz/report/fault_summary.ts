@@ -1,11 +1,10 @@
-/** The report's list of faults, with what replays have shown about the decisive one. */
-import { describeControl } from '../../sim/trace/summary/control_text.ts';
+/** The report's list of faults. */
 import type { Explanation } from '../../sim/trace/explanation.ts';
 import { h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import { describeFaultDuration, formatStepTime, shortLabel } from './describe_step.ts';
 
-/** Renders the faults, the first difference from the passing run, and the control run. */
+/** Renders the faults, and the first difference from the passing run. */
 export function faultSummary(explanation: Explanation, openWhatIf?: () => void): HTMLElement {
   const { faults, shrunk, passing, steps } = explanation;
   const drawn = new Set(steps.flatMap((step) => (step.kind === 'fault' ? [step.fault] : [])));
@@ -31,7 +30,6 @@ export function faultSummary(explanation: Explanation, openWhatIf?: () => void):
       ),
     ),
   );
-  const control = describeControl(explanation);
   const more = faults.length - listed.length;
   return h(
     'section',
@@ -57,6 +55,5 @@ export function faultSummary(explanation: Explanation, openWhatIf?: () => void):
           h('span', { class: 'quiet' }, t`First difference:`, ' '),
           shortLabel(passing.firstDifference.label),
         ),
-    control === undefined ? null : h('p', {}, translatedMessage(control)),
   );
 }

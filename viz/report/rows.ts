@@ -71,11 +71,12 @@ const windowNsMin = 2_000_000;
  * Returns the time window of the steps, on which the timeline opens. It leaves out what would dwarf them: a
  * fault that holds from the start, a final check, and the recovery phase that a liveness property waits out.
  */
-export function windowOfSteps({ steps, violation }: Explanation, model: RunModel): TimeWindow {
+export function windowOfSteps({ steps, violation, experiments }: Explanation, model: RunModel): TimeWindow {
   const causes = steps.filter((step) =>
     step.kind === 'fault' ? step.atNs > 0 : step.kind !== 'violation' || step.column !== undefined,
   );
-  const timesNs = (causes.length > 0 ? causes : steps).map(({ atNs }) => atNs);
+  const edges = experiments?.window ? [experiments.window.opens, experiments.window.closes] : [];
+  const timesNs = [...(causes.length > 0 ? causes : steps), ...edges].map(({ atNs }) => atNs);
   const [startNs, endNs] = [Math.min(...timesNs), Math.max(...timesNs)];
   const { faultsEndNs } = model.metrics;
   const limitNs = violation.kind === 'liveness' && startNs < faultsEndNs ? faultsEndNs : endNs;

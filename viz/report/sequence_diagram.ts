@@ -222,10 +222,13 @@ export class SequenceDiagram {
     });
     const lifelines = columns.map((_, column) => xOf(column) - left);
     for (const { step, label } of labels) placeLabel(step, label, lifelines, area.width);
+    // The violation's row sticks to the bottom of the screen, but the bands end where it belongs.
+    this.body.classList.add('is-measured');
     const placed = labels.map(({ step, label }): PlacedStep => {
       const { top, bottom } = label.getBoundingClientRect();
       return { step, top: top - origin.top, bottom: bottom - origin.top };
     });
+    this.body.classList.remove('is-measured');
     const shapes = [
       ...columns.map((_, column) => ({ kind: 'lifeline', path: `M${xOf(column)} 0V${origin.height}` })),
       ...placed.flatMap((each) => faultBands(each, placed, xOf, origin.height)),

@@ -11,6 +11,7 @@
  *     facts.elections, facts.snapshots, facts.membershipChanges
  *     facts.refusalAt(event)               why a member ignored or rejected a message
  *     facts.pathOf(operation)              its entry or ReadIndex round, its steps and its messages
+ *     facts.carriedBy(event)               the operations in a message or an append
  *
  * Null always means unknown or not applicable, and never zero or none. Lives, elections and lying disks are
  * known for every machine. Logs, commits and snapshots are known for etcd's members. The rest needs the
@@ -20,6 +21,7 @@
  */
 import type { Lane, LaneId } from '../../base/lane.ts';
 import { Kind, type MemberActionName, memberActionNames } from '../kinds.ts';
+import { readCarried } from './carried.ts';
 import { type EventSource, lastEventAt, type Moment, placeOf, positionAt, selectEvents } from './events.ts';
 import { type Election, type MachineLife, readLives, type Span } from './lives.ts';
 import { runsOf } from './log_shape.ts';
@@ -174,6 +176,12 @@ export class TraceFacts {
     const isDown = (lane: LaneId, event: number): boolean => this.statusAt(lane, event) === 'down';
     this.cache.paths ??= new PathReader(this.trace, this.recordedMembers, isDown);
     return this.cache.paths.pathOf(operation);
+  }
+
+  /** Returns the ids of the operations that a `send` or an `append` of etcd carries. It reads all events. */
+  carriedBy(event: number): number[] {
+    const lane = this.trace.lanes[event] as LaneId;
+    return this.isRecorded(lane) ? readCarried(this.trace, this.lanes, this.progressOf(lane), event) : [];
   }
 
   private get lives(): ReturnType<typeof readLives> {

@@ -101,7 +101,9 @@ describePage('a live cluster, by clicks alone', (stage) => {
     await stepTo(page, () => openMessage(page, /^RequestVote response/));
     expect(await page.locator('.act-message').textContent()).toBe('term3voteGrantedtrue');
     await choose(page, 'drop it');
-    await page.locator('.ring-news', { hasText: `vote response from ${other} to ${one} is dropped` }).waitFor();
+    await page
+      .locator('.ring-news', { hasText: `vote response from ${other} to ${one} is dropped` })
+      .waitFor();
     await playUntil(page, machine(page, 'leader').waitFor());
     expect(await machine(page, 'leader').getAttribute('aria-label')).toContain('term 4');
     await expectOneDigest(page, 'passed');

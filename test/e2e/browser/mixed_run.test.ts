@@ -107,9 +107,7 @@ describePage('a run of several services', (stage) => {
     const names = (await page.locator('.lane-name').allTextContents()).filter(
       (name) => name !== '' && name !== 'calls',
     );
-    expect(names.join(' ')).toBe(
-      'faults throughput latency errors worker-1 worker-2 store-1 store-2 cache n1 n2 n3 c1 c2',
-    );
+    expect(names.join(' ')).toBe('faults worker-1 worker-2 store-1 store-2 cache n1 n2 n3 c1 c2 throughput');
     expect(await page.locator('.violation-text p').innerText()).toMatch(
       /^process\/no-failure: .*\(worker\.mjs:5\)$/,
     );

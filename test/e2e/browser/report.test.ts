@@ -108,7 +108,8 @@ describePage('the report of a failing run', (stage) => {
     const page = await open('./lost-response.ts');
     expect(await text(page, '.step.failing.is-evidence')).toMatch(/^.*item: 2.*\n.*item: 2.*$/);
     expect(await text(page, '.step-details')).toMatch(/counter\.mjs:7.*Fields item 2/);
-    for (const key of ['Tab', 'Tab', 'Tab', 'Tab', 'Home']) await page.keyboard.press(key);
+    while ((await page.locator('.step:focus').count()) === 0) await page.keyboard.press('Tab');
+    await page.keyboard.press('Home');
     const seen: string[] = [];
     for (let left = await page.locator('.step.failing').count(); left > 0; left--) {
       seen.push(await text(page, '.step-details'));

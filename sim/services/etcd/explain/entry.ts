@@ -383,18 +383,29 @@ const range = (first: number, last: number): number[] =>
 export function logGrid(past: Past, index: number, moments: readonly number[]): TableFigure {
   const radius = moments.length > 1 ? 2 : 4;
   const indexes = range(Math.max(1, index - radius), index + radius);
+  const isFalselySynced = (lane: LaneId, at: number, order: number): boolean => {
+    const { synced, durable } = past.facts.stateAt(lane, Math.floor(order));
+    return at <= (synced ?? 0) && at > (durable ?? at) && past.isSynced(lane, at, order);
+  };
+  const hasLies = past.members.some((lane) =>
+    moments.some((order) => indexes.some((at) => isFalselySynced(lane, at, order))),
+  );
+  const title = msg(
+    'etcd-figure/logs',
+    'The term of each log entry. Parentheses mean not synced, and S means in a snapshot',
+  );
   const cellOf = (lane: LaneId, at: number, order: number): FigureCell => {
     const term = past.termAt(lane, at, order);
     if (term === absent) return { text: verbatim('') };
     if (term === inSnapshot) return { text: verbatim('S') };
+    if (isFalselySynced(lane, at, order)) return { text: verbatim(`${term}*`) };
     return { text: verbatim(past.isSynced(lane, at, order) ? `${term}` : `(${term})`), shade: term };
   };
   return {
     kind: 'table',
-    title: msg(
-      'etcd-figure/logs',
-      'The term of each log entry. Parentheses mean not synced, and S means in a snapshot',
-    ),
+    title: hasLies
+      ? msg('etcd-figure/logs-with-lies', '{title}. * means synced, but not durable', { title })
+      : title,
     groups: moments.map((order) => ({
       title: msg('etcd-figure/at', 'at {atNs}', { atNs: roundToMs(past.timeOf(order)) }),
       columns: indexes.map((at) => ({ text: verbatim(`${at}`), ...(at === index && { isMarked: true }) })),

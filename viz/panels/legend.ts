@@ -37,6 +37,7 @@ function loss(name: string): Element[] {
 /** Returns the entries in the order of the lanes. */
 function entries(): Record<LegendKey, LegendEntry> {
   return {
+    faultWindow: [t`the fault must land here`, rect(1, 14, 'fault-window')],
     activeFault: [t`active fault`, rect(1, 14, 'fill active-fault')],
     outage: [t`outage`, path('M2 4 V12 M2 8 H20 M20 4 V12', 'stroke fault')],
     failed: [t`failed operation`, path('M8 5 L14 11 M14 5 L8 11', 'stroke thin fault')],
@@ -59,7 +60,7 @@ function entries(): Record<LegendKey, LegendEntry> {
     diskLag: [t`disk lag`, path(ramp, 'lag of-disk')],
     appliedLag: [t`apply lag`, path(ramp, 'lag of-store')],
     served: [t`served`, rect(6, 4, 'fill succeeded')],
-    unserved: [t`not served`, rect(6, 4, 'fill fault')],
+    unserved: [t`not served`, rect(3, 10, 'fill fault pale'), rect(6, 4, 'fill fault')],
     call: [t`call`, rect(3, 10, 'fill group-client')],
     write: [t`write`, rect(3, 10, 'fill group-client')],
     get: [t`read`, rect(3, 10, 'fill group-client pale')],
@@ -100,6 +101,24 @@ function items(list: readonly LegendEntry[]): HTMLElement[] {
   );
 }
 
+const entriesOf = (drawn: ReadonlySet<LegendKey>): LegendEntry[] =>
+  Object.entries(entries()).flatMap(([key, entry]) => (drawn.has(key as LegendKey) ? [entry] : []));
+
+const paintProperties = ['fill', 'fill-opacity', 'opacity', 'stroke', 'stroke-width', 'stroke-dasharray'];
+
+/** Returns the entries for an exported picture. A mark is SVG markup that needs no style sheet. */
+export function standaloneLegend(drawn: ReadonlySet<LegendKey>): { label: string; mark: string }[] {
+  const list = entriesOf(drawn);
+  const shapes = list.flatMap(([, ...mark]) => mark);
+  const holder = document.body.appendChild(svg('svg', { display: 'none' }, ...shapes));
+  for (const shape of shapes) {
+    const style = getComputedStyle(shape);
+    for (const name of paintProperties) shape.setAttribute(name, style.getPropertyValue(name));
+  }
+  holder.remove();
+  return list.map(([label, ...mark]) => ({ label, mark: mark.map(({ outerHTML }) => outerHTML).join('') }));
+}
+
 /** Renders every entry. */
 export function fullLegend(): HTMLElement {
   return h('ul', { class: 'legend', 'aria-label': t`Legend` }, ...items(Object.values(entries())));
@@ -108,17 +127,18 @@ export function fullLegend(): HTMLElement {
 /** Renders the legend of a timeline, and updates it after each frame. */
 export function legend(session: Session, timeline: Timeline): HTMLElement {
   const list = h('ul', { class: 'legend', 'aria-label': t`Legend` });
-  let shown = '';
+  let [shown, width] = ['', 0];
   session.onChange((change) => {
     if (change !== 'drawn' || timeline.frame === null) return;
+    if (timeline.width !== width) list.style.minHeight = '';
+    ({ width } = timeline);
     const { drawn } = timeline.frame;
     const signature = [...drawn].sort().join();
     if (signature === shown) return;
     shown = signature;
-    const all = Object.entries(entries());
-    list.replaceChildren(
-      ...items(all.flatMap(([key, entry]) => (drawn.has(key as LegendKey) ? [entry] : []))),
-    );
+    list.replaceChildren(...items(entriesOf(drawn)));
+    // It only grows, or the lanes would move whenever the entries change.
+    list.style.minHeight = `${list.offsetHeight}px`;
   });
   return list;
 }

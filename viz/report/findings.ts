@@ -1,0 +1,64 @@
+/** The results of the replays of a failure: its experiments and its control run. */
+import type { CitedStep } from '../../sim/trace/experiments.ts';
+import type { Explanation } from '../../sim/trace/explanation.ts';
+import { describeControl } from '../../sim/trace/summary/control_text.ts';
+import { describeExperiments } from '../../sim/trace/summary/experiments_text.ts';
+import { type Child, h } from '../drawing/dom.ts';
+import { t, translatedMessage } from '../model/text.ts';
+import { formatStepTime, shortLabel } from './describe_step.ts';
+
+/** Returns the address of an event in the timeline. */
+type EventLink = (event: number) => string;
+
+/** Renders the results, or returns null if there are none. With `linkTo`, the time of a step is a link. */
+export function findingsSection(explanation: Explanation, linkTo?: EventLink): HTMLElement | null {
+  const control = describeControl(explanation);
+  const parts = [
+    ...describeExperiments(explanation).flatMap(({ experiment, statement, steps }) => [
+      h('p', {}, ...withCode(translatedMessage(statement))),
+      ...(steps.length === 0
+        ? []
+        : [h('ol', { class: `of-${experiment}` }, ...steps.map((step) => citedRow(step, linkTo)))]),
+    ]),
+    ...(control === undefined ? [] : [h('p', {}, translatedMessage(control))]),
+  ];
+  if (parts.length === 0) return null;
+  const title = t`What replays show`;
+  return h(
+    'section',
+    { class: 'part findings', 'aria-label': title, tabindex: 0 },
+    h('h2', {}, title),
+    ...parts,
+  );
+}
+
+/** Sets the text from the first backtick to the last as code, which may have backticks of its own. */
+function withCode(text: string): Child[] {
+  const [start, end] = [text.indexOf('`'), text.lastIndexOf('`')];
+  if (start === end) return [text];
+  return [text.slice(0, start), h('code', {}, text.slice(start + 1, end)), text.slice(end + 1)];
+}
+
+function citedRow(
+  { atNs, actor, receiver, label, source, event }: CitedStep,
+  linkTo?: EventLink,
+): HTMLElement {
+  const time = formatStepTime(atNs);
+  const notes = [source && `${source.file}:${source.line}`, event === undefined && t`without the fault`];
+  return h(
+    'li',
+    {},
+    event === undefined || linkTo === undefined
+      ? h('span', { class: 'quiet' }, time)
+      : h('a', { href: linkTo(event), title: t`In the timeline` }, time),
+    h(
+      'span',
+      {},
+      h('b', {}, receiver === undefined ? actor : `${actor} \u2192 ${receiver}`),
+      ' ',
+      h('bdi', {}, shortLabel(label)),
+      ' ',
+      h('span', { class: 'quiet' }, notes.filter(Boolean).join(', ')),
+    ),
+  );
+}
