@@ -107,14 +107,20 @@ export class DebuggerDock {
     matchMedia(narrow).addEventListener('change', () => this.render(), { signal: run.closed });
   }
 
-  /** Call it when a page adds the element. `onMove` gets each event that the user selects in the debugger. */
-  attach(page: 'report' | 'timeline', onMove: (event: number) => void): void {
-    // The lanes of a timeline need the whole height.
-    const hasRoom = page === 'report' && !matchMedia(narrow).matches;
-    if (!this.isUsed) this.isOpen = hasRoom && this.hasSource && this.run.replays.canReplay;
+  /**
+   * Call it when a page adds the element. `onMove` gets each event that the user selects in the debugger. Until
+   * the user has used it, it opens only if the page's main content still `fits` above it.
+   */
+  attach(onMove: (event: number) => void, fits = (): boolean => false): void {
     this.onMove = onMove;
-    // The panels scroll to the moment, which needs the page's layout.
-    queueMicrotask(() => this.render());
+    // This needs the page's layout, as do the panels, which scroll to the moment.
+    queueMicrotask(() => {
+      if (!this.isUsed) {
+        this.element.classList.add('is-open');
+        this.isOpen = this.hasSource && this.run.replays.canReplay && !matchMedia(narrow).matches && fits();
+      }
+      this.render();
+    });
   }
 
   follow(event: number): void {

@@ -230,7 +230,7 @@ export function pick(frame: Frame, x: number, y: number): HitTarget | null {
   if (row !== undefined && isMachine(row.lane)) {
     const loss = lossAt(frame, row, x, laneY);
     if (loss !== undefined) {
-      const text = t`${row.lane.name}: ${describeLoss(loss)}, ${loss.committedCount} of them committed`;
+      const text = t`${row.lane.name}: ${describeLoss(loss)} (${loss.committedCount} committed)`;
       return { kind: 'text', event: loss.event, atNs: loss.atNs, text };
     }
     const reported = serviceEventNear(frame, row, x, laneY);

@@ -82,12 +82,16 @@ export function reportPage(
     show(first);
     dock?.followStep(first);
   }
-  dock?.attach('report', (event) => {
+  const findings = findingsSection(explanation, addressOf);
+  const follow = (event: number): void => {
     const step = explanation.steps.find(({ kind, events }) => kind !== 'violation' && events.includes(event));
     if (step === undefined) return;
     diagram.mark(step);
     show(step);
-  });
+  };
+  dock?.attach(follow, () =>
+    [diagram.element, findings].every((part) => !part || part.scrollHeight <= part.clientHeight + 1),
+  );
   const view: AddressedView = {
     read: () => ({
       row: selected === undefined || selected === first ? null : String(steps.indexOf(selected) + 1),
@@ -101,14 +105,7 @@ export function reportPage(
     'div',
     { class: 'report' },
     reportTop({ outcome: 'failed', name: explanation.test, seed: explanation.seed }, fitted, theme),
-    h(
-      'main',
-      {},
-      failure ? reportHeadline(model.info, failure) : null,
-      findingsSection(explanation, addressOf),
-      diagram.element,
-      side,
-    ),
+    h('main', {}, failure ? reportHeadline(model.info, failure) : null, findings, diagram.element, side),
     dock?.element,
   );
   return { element, view };

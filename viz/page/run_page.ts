@@ -137,7 +137,7 @@ export function openRun(
 
 /** Keeps the debugger's moment and the timeline's selection the same. */
 function attachDock(dock: DebuggerDock, session: Session, go: (event: number) => void): void {
-  dock.attach('timeline', go);
+  dock.attach(go);
   session.onChange((change) => {
     // Playback changes the selection too quickly for replays.
     const isSettled = (change === 'selection' || change === 'playhead') && session.playheadNs < 0;

@@ -1,5 +1,5 @@
 /** The first screen, the timeline and the pictures of a failing run. */
-import { readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
@@ -9,29 +9,15 @@ import { decodeRunFile, encodeRunFile, type RunFile } from '../../../sim/trace/c
 import { serve } from '../../cli/debugged_run.ts';
 import { detcdIn } from '../../cli/run_here.ts';
 import { installIn } from '../../sim/search/swarm/my_scenario.ts';
+import { root } from '../../tidy/sources.ts';
 import { headOf, TraceBuilder } from '../../viz/trace_builder.ts';
 import { axeViolations } from './axe.ts';
 import { drawn } from './browser.ts';
 import { describePage } from './viewer_fixture.ts';
 
-const scenario = `import { etcd } from 'detcd';
-
-export default {
-  machines: { etcd: etcd({ members: 3 }) },
-  durationMs: 4000,
-  *nemesis(nemesis) {
-    yield* nemesis.moveLeader('n1');
-    nemesis.isolate('n3');
-    for (const member of ['n1', 'n2']) nemesis.diskFaults(member, { lyingSync: true });
-    yield* nemesis.sleep(2000);
-    for (const member of ['n1', 'n2']) nemesis.crash(member, 'drop');
-    nemesis.heal();
-    nemesis.restart('n2');
-    yield* nemesis.untilLeader();
-    nemesis.restart('n1');
-  },
-};
-`;
+/** The tutorial's scenario, in which two lying disks lose a write. */
+const [, scenario = ''] =
+  /```js\n([^]*?)```/.exec(readFileSync(join(root, 'docs/tutorials/first-chaos-run.md'), 'utf8')) ?? [];
 
 const text = async (page: Page, selector: string): Promise<string> =>
   (await page.locator(selector).allInnerTexts()).join(' ').replaceAll(/\s+/g, ' ');
@@ -58,8 +44,9 @@ describePage('a failing run', (stage) => {
   beforeAll(() => {
     const { folder } = stage.files;
     installIn(folder);
+    mkdirSync(join(folder, 'temp'));
     stage.files.write('lies.mjs', scenario);
-    expect(detcdIn(folder, 'run', './lies.mjs', '--seed', '1', '--out', 'run').out).toContain('FAILED');
+    expect(detcdIn(folder, 'run', './lies.mjs?lyingDisks=2', '--out', 'run').out).toContain('FAILED');
     run = decodeRunFile(gunzipSync(readFileSync(join(folder, 'run/trace.detcd'))));
   });
 
@@ -121,16 +108,20 @@ describePage('a failing run', (stage) => {
     for (const key of ['Enter', 'Escape', 'z']) await page.keyboard.press(key);
     await drawn(page);
     const [mark, lane] = await Promise.all(
-      ['rect.selection', '.lane-label[data-lane="1"]'].map((each) => page.locator(each).boundingBox()),
+      ['.overlay rect.selection', '.lane-label[data-lane="1"]'].map((each) =>
+        page.locator(each).boundingBox(),
+      ),
     );
     await page.mouse.move((mark?.x ?? 0) + 40, (lane?.y ?? 0) + 6);
-    expect(await text(page, '.tooltip')).toMatch(/n1: loses entries \d+ to \d+, \d+ of them committed/);
+    expect(await text(page, '.tooltip')).toMatch(/n1: loses entries \d+ to \d+ \(\d+ committed\)/);
     await page.locator('.inspector-body .jump').first().press('Enter');
     expect(await page.evaluate('document.activeElement.className')).toContain('inspector');
   });
 
   it('opens the database on the cluster, and says how far a chosen member lags', async () => {
     const page = await open((await serve(stage.files.folder, 'run')).url.href, '.debugger');
+    // The steps need the whole height.
+    expect(await page.getByRole('tabpanel').isVisible()).toBe(false);
     await page.locator('.step.failing', { hasText: 'commits entry' }).first().click();
     await page.getByRole('tab', { name: 'Database' }).click();
     const machine = page.getByRole('tabpanel').getByLabel('Machine');
@@ -151,11 +142,11 @@ describePage('a failing run', (stage) => {
     const builder = new TraceBuilder();
     builder.at(0, 1, 'boot');
     for (const [at, line] of lines.entries()) builder.at(100 + 200 * at, 1, 'log', { text: line });
-    const name = lines.slice(1).join('');
+    const name = lines.slice(2).join('');
     const lanes = [
       { id: 0, kind: 'world', name: 'world' },
       { id: 1, kind: 'machine', name },
-      { id: 2, kind: 'machine', name: '\u0001\ud800' },
+      { id: 2, kind: 'machine', name: '\ufffe\ud800' },
     ] as const;
     const info = { ...headOf(), scenario: name, lanes };
     stage.files.write('text.detcd', encodeRunFile({ info, trace: builder.trace }));
