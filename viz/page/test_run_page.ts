@@ -53,7 +53,10 @@ export function testRunPage(
     noteList(notesOf(facts)),
     testSection(info),
   );
-  dock?.attach('report', () => undefined);
+  dock?.attach(
+    () => undefined,
+    () => true,
+  );
   const element = h(
     'div',
     { class: 'report test-run' },
