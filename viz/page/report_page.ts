@@ -43,11 +43,11 @@ export function reportPage(
   const { failure } = summaryOf(model.info);
   const explanation = failure?.message === undefined ? withoutMessageRow(explained) : explained;
   const fitted = windowOfSteps(explanation, model);
-  const addressOf = (event: number): string => {
+  const addressOf = (event: number, around = fitted): string => {
     const eventNs = model.trace.timesNs[event] ?? fitted.startNs;
-    const { startNs, endNs } = fitted;
+    const { startNs, endNs } = around;
     const isInside = eventNs >= startNs && eventNs <= endNs;
-    const window = isInside ? fitted : windowAround(eventNs, eventNs, model.durationNs, endNs - startNs);
+    const window = isInside ? around : windowAround(eventNs, eventNs, model.durationNs, endNs - startNs);
     return timelineLink(new URL(location.href), window, event);
   };
   const linkTo = ({ events: [event] }: Step): HTMLElement | null =>
@@ -82,7 +82,9 @@ export function reportPage(
     show(first);
     dock?.followStep(first);
   }
-  const findings = findingsSection(explanation, addressOf);
+  const { opens, closes } = explanation.experiments?.window ?? {};
+  const aroundFault = opens && closes && windowAround(opens.atNs, closes.atNs, model.durationNs, 2_000_000);
+  const findings = findingsSection(explanation, (event) => addressOf(event, aroundFault));
   const follow = (event: number): void => {
     const step = explanation.steps.find(({ kind, events }) => kind !== 'violation' && events.includes(event));
     if (step === undefined) return;

@@ -148,7 +148,7 @@ describePage('a failing run', (stage) => {
       { id: 1, kind: 'machine', name },
       { id: 2, kind: 'machine', name: '\ufffe\ud800' },
     ] as const;
-    const info = { ...headOf(), scenario: name, lanes };
+    const info = { ...headOf(), scenario: name, lanes, digest: builder.trace.digestText };
     stage.files.write('text.detcd', encodeRunFile({ info, trace: builder.trace }));
     const page = await open(`${stage.home}#trace=traces/text.detcd`, '.legend li');
     await page.keyboard.press('x');
