@@ -108,8 +108,8 @@ export class DebuggerDock {
   }
 
   /**
-   * Call it when a page adds the element. `onMove` gets each event that the user selects in the debugger. Until
-   * the user has used it, it opens only if the page's main content still `fits` above it.
+   * Call it when a page adds the element. `onMove` gets each event that the user selects in the debugger.
+   * Until the user has used it, it opens only if the page's main content still `fits` above it.
    */
   attach(onMove: (event: number) => void, fits = (): boolean => false): void {
     this.onMove = onMove;

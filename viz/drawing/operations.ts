@@ -2,7 +2,6 @@
  * Draws the client lanes: operations as bars, the selected operation's path through the cluster, and a tick
  * mark for each line that the workload logged. The data comes from model/operations.ts and model/logs.ts.
  */
-import { printable } from '../../core/base/bytes.ts';
 import type { PathStepKind } from '../../sim/trace/facts/paths.ts';
 import { hasEtcdClients } from '../model/lanes.ts';
 import { Group } from '../model/messages.ts';
@@ -404,7 +403,7 @@ function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void
     const x = xOf(frame, ns) + 4;
     const [line = ''] = formatLogLine(model.trace.text(refs[at] as number, 1)).split('\n');
     const text = firstFitting(context, labelFont, Math.min(width, xOf(frame, endNs)) - x - 4, [
-      printable(line.replaceAll(/\s/g, ' ')),
+      line.replaceAll(/\p{Cc}/gu, ' '),
     ]);
     if (text !== '') context.fillText(text, x, noteY(row) + 0.5);
   }

@@ -1,7 +1,7 @@
 /**
  * The timeline's vertical layout. The fault lane is at the top, followed by the charts and the
- * machines. Below them are lanes for clients, keys or watches, as the user chooses. In a failing run the charts
- * come last. The last three functions return positions within a lane, which several drawing layers need.
+ * machines. Below them are lanes for clients, keys or watches, as the user chooses. In a failing run the
+ * charts come last. The last three functions return positions within a lane, for several drawing layers.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { Role } from '../model/members.ts';

@@ -58,7 +58,7 @@ export function logLane(trace: TraceView, lanes: readonly Lane[], event: number)
 /** The fields that JSON loggers add to every line. */
 const loggerFields = new Set(['level', 'time', 'timestamp', 'pid', 'hostname', 'v', 'msg', 'message']);
 
-/** Formats a log line without its colour codes, and one of JSON as its message and own fields: `paid order=7`. */
+/** Removes a log line's colour codes. One of JSON becomes its message and own fields: `paid order=7`. */
 export function formatLogLine(line: string): string {
   const text = withoutColours(line);
   if (!text.startsWith('{"')) return text;

@@ -44,7 +44,7 @@ export function viewSvg(session: Session, shown: Frame): Picture {
   return { text: asXml(text), width, height };
 }
 
-/** Replaces the characters that XML cannot hold, even escaped: most control characters, and lone surrogates. */
+/** Replaces the characters that XML cannot hold: most control characters, and lone surrogates. */
 export function asXml(markup: string): string {
   // oxlint-disable-next-line no-control-regex
   return markup.replaceAll(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/gu, '\ufffd');
