@@ -24,7 +24,7 @@ const deepest = [
   'late-messages',
 ];
 
-/** Returns one round over the catalogue's scenarios `names`. A scenario is listed once for each of its runs. */
+/** Returns one round over the catalogue's scenarios `names`. It lists a scenario once for each run. */
 export function swarmRound(names: readonly string[], isUpstream: boolean): string[] {
   return isUpstream ? upstreamRound(names) : weightedRound(names);
 }

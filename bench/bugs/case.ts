@@ -100,7 +100,7 @@ export interface Inspection {
 /** Returns whether a checker reported the failure. A crash or an inconclusive run is no violation. */
 export const isViolation = (failure: RunFailure): failure is Violation => 'fields' in failure;
 
-/** Returns the plan of a swarm with named scenarios: every scenario runs a seed before any runs the next one. */
+/** Returns the plan of a swarm with named scenarios: each runs a seed before any runs the next one. */
 export function inTurn(scenarios: readonly string[], from: number): (index: number) => PlannedRun {
   return (index) => ({
     scenario: scenarios[index % scenarios.length] as string,

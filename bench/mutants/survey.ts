@@ -1,4 +1,4 @@
-/** A survey runs a build with switches while no mutant is on, to learn which runs each mutant would affect. */
+/** A survey runs a build with switches while no mutant is on, to learn which runs each would affect. */
 import type { PlannedRun, Variant } from '../bugs/case.ts';
 import type { MutantRun } from './library.ts';
 

@@ -3,8 +3,8 @@
  * mutants, and writes scenarios/swarm_weights.ts.
  *
  * 1. A survey makes short runs of every scenario, and shows which of them each mutant would affect.
- * 2. A mutant that affects most runs favours no scenario, and is left out. Each other mutant is switched on in
- *    a few of the runs that it affects, until one fails.
+ * 2. A mutant that affects most runs favours no scenario, and is left out. Each other mutant is switched on
+ *    in a few of the runs that it affects, until one fails.
  * 3. The mutants that were found decide the turns (turns.ts).
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';

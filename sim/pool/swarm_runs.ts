@@ -62,8 +62,8 @@ export class ConfirmingRunner implements Runner {
   }
 
   /**
-   * Executes a run. If it fails by a cause that has not been confirmed yet, repeats it in a new thread. If the
-   * failure does not recur there, then an earlier run of this thread caused it, or the scenario is not
+   * Executes a run. If it fails by a cause that has not been confirmed yet, repeats it in a new thread. If
+   * the failure does not recur there, then an earlier run of this thread caused it, or the scenario is not
    * deterministic.
    */
   async run(job: SeedJob, limitMs: number): Promise<RunOutcome> {

@@ -30,6 +30,7 @@ it('npm run bench -- --help lists every benchmark, without building', { tags: 's
     'page',
     'fleet',
     'bugs',
+    'weights',
     'findings',
     'work',
     'verdict',

@@ -104,7 +104,7 @@ function bugOf(id: number, surveyed: readonly SurveyedRun[], mutated: Variant): 
   const mostAffected = affected.toSorted((a, b) => hitsIn(b) - hitsIn(a)).slice(0, tries / 2);
   const chosen: SurveyedRun[] = [];
   let hasDiverged = false;
-  /** A mutant that has changed no run is probably harmless, and gets only the runs that reach it most often. */
+  /** A mutant that has changed no run is probably harmless, so it gets only the runs that reach it most. */
   const isWorthTrying = (each: SurveyedRun): boolean =>
     !chosen.includes(each) && (hasDiverged || chosen.length < tries / 2 || mostAffected.includes(each));
   return {
