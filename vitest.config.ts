@@ -11,6 +11,9 @@ import { patientExpect } from './test/support/timeouts.ts';
 // name such as RUNNER~1 on Windows.
 process.env[process.platform === 'win32' ? 'TEMP' : 'TMPDIR'] = realpathSync.native(tmpdir());
 
+// Many tests fail on purpose. Those that check the experiments on a failure ask for them.
+process.env['DETCD_EXPERIMENTS'] = '0';
+
 export default defineConfig({
   test: {
     server: nativeSources,

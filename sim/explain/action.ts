@@ -168,6 +168,10 @@ export function isProcessChange(action: Action, ...kinds: ProcessChange['kind'][
   return action.kind === 'process' && kinds.includes(action.change.kind);
 }
 
+/** Whether an action creates a file. That is an action only in a run that loses the file. */
+export const isCreation = (action: Action): boolean =>
+  action.kind === 'file' && action.change.kind === 'create';
+
 /** Returns a key that is equal for actions whose rows show the same data. It is never displayed. */
 export function labelKeyOf(action: LocalAction): string {
   if (action.kind === 'log') return action.summary;

@@ -45,7 +45,7 @@ export function describeOutcome(call: string, outcome: string): StructuredMessag
 }
 
 /** Describes a change to a file as a phrase whose subject is the machine. */
-function describeFileChange(change: FileChange): StructuredMessage {
+export function describeFileChange(change: FileChange): StructuredMessage {
   const file = `/${change.path}`;
   switch (change.kind) {
     case 'write':

@@ -3,6 +3,7 @@
  *
  *     blob  resets its connection with puller: puller never reads 468928 of 600000 written bytes
  *     sub   pub:7000 closes the connection, and sub never connects there again
+ *     sub   connects to pub:7000 again, and sends nothing on the new connection
  *
  * Connections end all the time, so each rule needs a link to the failure's other steps.
  */
@@ -11,11 +12,21 @@ import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ByteStream, RecordedClose, Transfer } from '../run/world/recorder.ts';
 import type { Snapshot } from '../run/world/snapshot.ts';
 import { argument } from '../trace/kinds.ts';
+import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import type { SocketState } from '../world/tcp_segment.ts';
-import { type Action, byOrder, isProcessChange, type MessageAction, momentAfter, noteAt } from './action.ts';
+import {
+  type Action,
+  byOrder,
+  identityOf,
+  isProcessChange,
+  type MessageAction,
+  momentAfter,
+  noteAt,
+} from './action.ts';
 import { type Connection, connectionsOf, describeEnd, endNsOf, wakeNs } from './connections.ts';
 import type { RunActions } from './run_actions.ts';
+import { affectsPath } from './suspect_faults.ts';
 import type { WaitFilter } from './waits.ts';
 
 /** A program's close of a connection, after which the rest of one direction is never read. */
@@ -132,12 +143,8 @@ function describeClose({ isProcessEnd, isReset }: RecordedClose, peer: string): 
  * closed, since the last progress, if the program has made no attempt to replace it. The earliest is first.
  */
 export function unreplacedConnections(run: RunActions, snapshot: Snapshot, filter: WaitFilter): Action[] {
-  const { trace, info } = run.capture;
-  const isProgram = (lane: LaneId): boolean =>
-    !run.internalLanes.has(lane) && info.lanes[lane]?.kind !== 'client';
-  const outgoing = connectionsOf(run, snapshot).filter(
-    ({ lane, state }) => isProgram(lane) && !state.isAccepted,
-  );
+  const { trace } = run.capture;
+  const outgoing = outgoingConnections(run, snapshot);
   const rows = outgoing.flatMap((connection) => {
     const { lane, opened, state } = connection;
     const atNs = endNsOf(state);
@@ -159,6 +166,70 @@ export function unreplacedConnections(run: RunActions, snapshot: Snapshot, filte
     return noteAt({ ...momentAfter(trace, atNs), lane, source: opened.source }, 'operation', label);
   });
   return rows.filter(filter.isInvolved).sort(byOrder);
+}
+
+/** Returns the connections that the user's programs have opened, oldest first. */
+function outgoingConnections(run: RunActions, moment: Pick<Snapshot, 'order' | 'processes'>): Connection[] {
+  const isProgram = (lane: LaneId): boolean =>
+    !run.internalLanes.has(lane) && run.capture.info.lanes[lane]?.kind !== 'client';
+  return connectionsOf(run, moment).filter(({ lane, state }) => isProgram(lane) && !state.isAccepted);
+}
+
+/**
+ * Returns the rows of the first connection by `endNs` that replaces one which a fault has ended: that it was
+ * made, and what was first sent on it after any handshake, or that nothing was.
+ */
+export function successorOf(run: RunActions, fault: FaultGroup, endNs: number): Action[] {
+  const { trace, recorder } = run.capture;
+  const outgoing = outgoingConnections(run, { order: momentAfter(trace, endNs).order + 1, processes: [] });
+  const accepted = new Set(
+    recorder.sockets
+      .map(({ inspect }) => inspect())
+      .filter(({ isAccepted }) => isAccepted)
+      .map(({ local, remote }) => recorder.streamOf(remote, local)),
+  );
+  const outputOf = ({ state }: Connection): ByteStream => recorder.streamOf(state.local, state.remote);
+  const [successor] = outgoing.flatMap((old) => {
+    const { lane, opened, state } = old;
+    const endedNs = endNsOf(state) ?? state.endedNs ?? Infinity;
+    const wasBroken = state.failure !== null || state.fault !== null || !state.isActiveClose;
+    if (opened.order > fault.event || endedNs < fault.atNs || !wasBroken || isIdle(run, old)) return [];
+    // A process that the fault has ended starts afresh.
+    const isOwnEnd = !fault.isOnLinks && fault.targets.includes(lane);
+    if (isOwnEnd || !affectsPath(fault, [lane, state.remote.machine])) return [];
+    const isSuccessor = (other: Connection): boolean =>
+      other.lane === lane &&
+      other.state.remote.port === state.remote.port &&
+      other.opened.atNs >= endedNs &&
+      accepted.has(outputOf(other));
+    const next = outgoing.find(isSuccessor);
+    // The rows of an interrupted call already show its retry.
+    const [last, first] = [old.sent.at(-1), next?.sent[0]];
+    const isRetry =
+      last?.failure !== undefined && first !== undefined && identityOf(last) === identityOf(first);
+    return next === undefined || isRetry ? [] : [next];
+  });
+  if (successor === undefined) return [];
+  const { lane, address, opened, sent } = successor;
+  const row = (label: StructuredMessage): Action => {
+    const { atNs, order, cause, source } = opened;
+    return noteAt({ atNs, order, cause, source, lane }, 'operation', label);
+  };
+  const first = sent.find(({ isSetup }) => isSetup !== true);
+  const isSilent = !outputOf(successor).writes.some(({ atNs }) => atNs <= endNs);
+  if (isSilent)
+    return [
+      row(
+        msg('close/silent', 'connects to {address} again, and sends nothing on the new connection', {
+          address,
+        }),
+      ),
+    ];
+  if (first === undefined && sent.length > 0)
+    return [
+      row(msg('close/handshake', 'connects to {address} again, and sends only a handshake', { address })),
+    ];
+  return [row(msg('close/successor', 'connects to {address} again', { address })), ...(first ? [first] : [])];
 }
 
 /** Whether a connection was never used, or is HTTP between requests. A client replaces those on demand. */

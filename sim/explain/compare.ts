@@ -19,6 +19,7 @@ import {
   identityOf,
   isDisrupted,
   isRoutineSetup,
+  isCreation,
   isProcessChange,
   labelKeyOf,
   type Leg,
@@ -41,7 +42,8 @@ const phraseMax = 48;
 function behaviourOf(run: RunActions): Map<LaneId, Action[]> {
   const own = run.all
     .filter(({ lane, kind }) => !run.internalLanes.has(lane) && kind !== 'service')
-    .filter((action) => !isRoutineSetup(action) && !isProcessChange(action, 'dataLoss'));
+    .filter((action) => !isRoutineSetup(action) && !isProcessChange(action, 'dataLoss'))
+    .filter((action) => !isCreation(action));
   return Map.groupBy(own, ({ lane }) => lane);
 }
 

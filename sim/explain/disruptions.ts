@@ -1,11 +1,6 @@
 /** Chooses the actions that show what a fault has done: a call and its retry, or the work that was lost. */
-import { type Action, byOrder, contentOf, identityOf, isDisrupted, outcomeOf, shapeOf } from './action.ts';
-import { lastOfEach, sortByPreference } from './lists.ts';
-
-const lossesMax = 3;
-const filesMax = 2;
-/** A file's last change before a power loss, and the state in which that left it. */
-const stepsPerFile = 2;
+import { type Action, identityOf, isDisrupted, isProcessChange } from './action.ts';
+import type { Failure } from './failure.ts';
 
 /** Finds the next undisrupted call in which the same machine sends the same request. */
 export function findRetry(call: Action, actions: readonly Action[]): Action | undefined {
@@ -15,44 +10,23 @@ export function findRetry(call: Action, actions: readonly Action[]): Action | un
   );
 }
 
-/** Returns the last lost or failed local work, once per file. Files that `evidence` names come first. */
-export function mainLosses(disrupted: readonly Action[], evidence: string): Action[] {
-  const keyOf = (action: Action): string => (action.kind === 'file' ? action.change.path : shapeOf(action));
-  const losses = lastOfEach(
-    disrupted.filter(({ kind }) => kind !== 'message'),
-    keyOf,
+/**
+ * Returns the rows that show what power losses have undone: the changes whose loss the failure needs. If no
+ * experiment has found which those are, it is the summary of the last power loss.
+ */
+export function lostWork({ experiments }: Failure, actions: readonly Action[]): Action[] {
+  const needed = experiments?.neededLosses;
+  if (needed === undefined) return actions.filter((action) => isProcessChange(action, 'dataLoss')).slice(-1);
+  return needed.flatMap(
+    ({ lane, event, kind, path }) =>
+      actions.findLast((action) => {
+        const loss = action.kind === 'file' && action.lane === lane ? action.loss : undefined;
+        return action.order < event && loss?.kind === kind && loss.path === path;
+      }) ?? [],
   );
-  const isNamed = (action: Action): boolean => evidence.includes(keyOf(action).replace(/.*\//, ''));
-  return sortByPreference(losses.sort(byOrder).reverse(), isNamed).slice(0, lossesMax);
 }
 
-/**
- * Returns what the last power loss did to the files that are used afterwards. A file is used if one of the
- * `shown` actions changes or names it, or if `violationText` names it. The trace has no event for a read, but
- * a program that fails on a file usually reports its name.
- */
-export function lossesOfUsedFiles(
-  actions: readonly Action[],
-  shown: readonly Action[],
-  violationText: string,
-): Action[] {
-  const losses = actions
-    .filter((action) => action.kind === 'file')
-    .filter(({ disruptedBy }) => disruptedBy !== undefined);
-  const uses = [
-    ...shown.map((each) => ({ order: each.order, text: `${contentOf(each)} ${outcomeOf(each)}` })),
-    { order: Infinity, text: violationText },
-  ].map(({ order, text }) => ({ order, names: new Set(text.match(/[\w@+-]+(?:\.[\w@+-]+)*/g)) }));
-  const byFile = Map.groupBy(losses, ({ lane, change }) => `${lane} ${change.path}`);
-  const used = [...byFile.values()].flatMap((ofFile) => {
-    const name = ofFile[0].change.path.replace(/.*\/\.?/, '');
-    const useOrder = Math.max(-1, ...uses.filter(({ names }) => names.has(name)).map(({ order }) => order));
-    // `disruptedBy` is the event of the power loss.
-    const before = ofFile.filter(({ disruptedBy = Infinity }) => disruptedBy < useOrder);
-    const last = before.at(-1);
-    return last
-      ? [before.filter(({ disruptedBy }) => disruptedBy === last.disruptedBy).slice(-stepsPerFile)]
-      : [];
-  });
-  return used.slice(-filesMax).flat();
+/** Whether an action is one of the many that a power loss may have undone. `lostWork` chooses among those. */
+export function isLostWork(action: Action): boolean {
+  return isProcessChange(action, 'dataLoss') || (action.kind === 'file' && action.isUnsynced === true);
 }

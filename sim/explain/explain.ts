@@ -4,6 +4,7 @@
  *     1 replay     with a recorder: source lines, headers, bodies and the services' events
  *     up to 3      each without one suspected fault, until one passes
  *     up to 1      without any fault, if none of those passes
+ *     the trials   of the experiments, if the caller asks for them (experiments.ts)
  *
  * A long run gets fewer of the optional replays, and each ends at the violation that decides it. The budget
  * counts events and not wall time, so the same run always gets the same explanation.
@@ -23,7 +24,9 @@ import { eventsOf } from '../search/budget.ts';
 import { type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
+import type { Experiments } from '../trace/experiments.ts';
 import type { ExplainedFault, Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
+import { eventsOfKind } from '../trace/trace.ts';
 import { ranOutOfMemory, type RunInfo } from '../trace/run_info.ts';
 import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
 import {
@@ -43,8 +46,10 @@ import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { lacksProgress, selectLiveness } from './liveness.ts';
 import { selectSafety, type Selection } from './select.ts';
+import { runExperiments } from './experiments.ts';
 import type { Difference, Failure, Passing } from './failure.ts';
 import { serviceAccountsOf } from './service_accounts.ts';
+import { Trials } from './trials.ts';
 import { StackLabels } from './stacks.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep, shownEndOf } from './steps.ts';
 
@@ -56,6 +61,8 @@ export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayBudge
   readonly readSource?: (file: SourceFile) => string | undefined;
   /** The shrinker's runs of this failure, which need not be repeated (default: none). */
   readonly earlier?: Replays;
+  /** Whether to narrow the cause by experiments, unless `replays` is 0 (default false). */
+  readonly hasExperiments?: boolean;
 }
 
 const removalsMax = 3;
@@ -84,16 +91,24 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const recording = budget.recordFailing();
   if ('divergence' in recording) return withDivergence(file, recording.divergence);
   const faultTypes = faultsOf(request.scenario);
-  const analysis = {
+  // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
+  const schedule = withoutRecovery(info.faultSchedule);
+  const observed = {
     ...analyze(recording.capture, violation, faultGroupsOf(file, faultTypes)),
     shrunk: options.shrunk,
   };
-  // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
-  const schedule = withoutRecovery(info.faultSchedule);
+  const analysis = { ...observed, lateFault: findLateFault(observed, schedule, budget) };
   const passing = findPassing(analysis, schedule, budget);
   const withoutFaults = passing ? undefined : runWithoutFaults(analysis, schedule, budget);
-  const selection = select({ ...analysis, passing, withoutFaults });
-  const failure = { ...analysis, passing, faultGroups: listedFaults(analysis.faultGroups, selection) };
+  let tested: Failure = { ...analysis, passing, withoutFaults };
+  if (options.hasExperiments === true && limits.replays !== 0) {
+    const trials = new Trials(request, file, violation, () => budget.announceReplay());
+    tested = { ...tested, experiments: runExperiments(trials, tested, schedule, select(tested).endNs) };
+    // A service follows the files whose loss is needed.
+    if (tested.experiments?.losses !== undefined) tested = { ...tested, accounts: serviceAccountsOf(tested) };
+  }
+  const selection = select(tested);
+  const failure = { ...tested, faultGroups: listedFaults(analysis.faultGroups, selection) };
   // A crash may have kept the failing run from reaching a wrapper's other callers.
   const code = codeReaderOf([...failure.run.all, ...(failure.passing?.run.all ?? [])], options.readSource);
   const { accounts, faultGroups } = failure;
@@ -107,6 +122,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     ...drawDiagram(failure, selection, code),
     ...(accounts.figures.length > 0 && { figures: accounts.figures }),
     ...(withoutFaults && { withoutFaults }),
+    ...storedExperimentsOf(failure),
   };
   const detail = detailOf(failure.run, selection.endNs, code);
   return { ...file, info: { ...info, explanation, detail } };
@@ -168,7 +184,51 @@ function explainedFaultOf(faultGroup: FaultGroup): ExplainedFault {
   return { kind, label, atNs, event, ...shownEndOf(faultGroup), ...(inRecovery && { inRecovery }) };
 }
 
+/** Returns the results of the experiments as an explanation stores them. */
+function storedExperimentsOf({ experiments = {}, passing, faultGroups }: Failure): {
+  experiments?: Experiments;
+} {
+  const { window, losses, condition } = experiments;
+  const stored = {
+    ...(window && passing && { window: { fault: faultGroups.indexOf(passing.faultGroup), ...window } }),
+    ...(losses && { losses }),
+    ...(condition && { condition }),
+  };
+  return Object.keys(stored).length === 0 ? {} : { experiments: stored };
+}
+
 // --- Replays with other faults
+
+/**
+ * Returns the last fault that a failure needs, if that comes after the violation's time. A final check dates
+ * its violation at the operation or the line that it cites, but a later fault may have made that one wrong.
+ * A minimal schedule needs all its faults. Otherwise replays bisect the schedule, as far as the budget goes.
+ */
+function findLateFault(
+  { run, violation, faultGroups, shrunk }: Failure,
+  schedule: readonly ScheduledFault[],
+  budget: ReplayBudget,
+): FaultGroup | undefined {
+  const { trace } = run.capture;
+  const reported = eventsOfKind(trace, 'violation').find((event) => violation.evidence.includes(event));
+  const later = faultGroups.filter(
+    ({ atNs, event, inRecovery }) => !inRecovery && atNs > violation.atNs && event < (reported ?? Infinity),
+  );
+  if (shrunk?.isMinimal === true) return later.at(-1);
+  if (violation.scope !== 'scenario') return undefined;
+  const hasViolation = (outcome: Outcome): boolean => findViolation(outcome, violation) !== undefined;
+  /** The run fails with the first `enough` of the later faults, and has not with fewer than `least`. */
+  let [least, enough] = [0, later.length];
+  // Usually none is needed, so that comes first.
+  for (let count = 0; least < enough; count = (least + enough) >> 1) {
+    const faultSchedule = later.slice(count).reduce(withoutFaultGroup, [...schedule]);
+    const outcome = budget.outcomeOf(faultSchedule, hasViolation);
+    if (outcome === undefined) break;
+    if (hasViolation(outcome)) enough = count;
+    else least = count + 1;
+  }
+  return least > 0 ? later[enough - 1] : undefined;
+}
 
 /**
  * Replays the run without each of the likeliest faults in turn. Returns the first replay that passes, with
@@ -184,9 +244,8 @@ function findPassing(
   const suspects = faultGroups.filter(({ inRecovery }) => !inRecovery);
   const unneeded: FaultGroup[] = [];
   for (const faultGroup of suspects.slice(0, removalsMax)) {
-    const { outcome, capture: passingCapture } = budget.recordIfPassing(
-      withoutFaultGroup(schedule, faultGroup),
-    );
+    const rest = withoutFaultGroup(schedule, faultGroup);
+    const { outcome, capture: passingCapture } = budget.recordIfPassing(rest);
     if (outcome && findViolation(outcome, failure.violation)) unneeded.push(faultGroup);
     if (passingCapture === undefined) continue;
     // Without one fault, the trigger of another may never fire. The pass may then be due to either.
@@ -195,9 +254,10 @@ function findPassing(
     if (!suspects.every((other) => other === faultGroup || wasInjected(other))) continue;
     const run = new RunActions(passingCapture);
     // The clients' first difference says nothing about a failure inside a service.
-    if (failure.isExplainedByService) return { run, faultGroup, difference: undefined, unneeded };
+    const found = { run, faultGroup, schedule: rest, unneeded };
+    if (failure.isExplainedByService) return { ...found, difference: undefined };
     const selectedLanes = new Set(actions.flatMap(lanesOf));
-    return { run, faultGroup, difference: firstDifference(failure.run, run, selectedLanes, endNs), unneeded };
+    return { ...found, difference: firstDifference(failure.run, run, selectedLanes, endNs) };
   }
   return undefined;
 }

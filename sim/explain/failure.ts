@@ -1,10 +1,13 @@
 /** The results of the analysis of a failing run, from which its explanation is selected. */
 import type { LaneId } from '../base/lane.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
 import type { ServiceAccount } from '../run/scenario/service.ts';
+import type { DecidingCondition, FaultWindow, NeededLosses } from '../trace/experiments.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import type { Violation } from '../trace/violation.ts';
 import type { Action } from './action.ts';
+import type { PlacedLoss } from './needed_losses.ts';
 import type { RunActions } from './run_actions.ts';
 
 /** A failing run, and all that is known about its violation. */
@@ -18,6 +21,18 @@ export interface Failure {
   readonly shrunk?: Explanation['shrunk'];
   readonly passing?: Passing | undefined;
   readonly withoutFaults?: Explanation['withoutFaults'];
+  /** The last fault that the failure needs, if that follows the time at which the violation is dated. */
+  readonly lateFault?: FaultGroup | undefined;
+  readonly experiments?: ExperimentResults;
+}
+
+/** The results of the experiments. Each is undefined if it did not apply, or if its controls disagreed. */
+export interface ExperimentResults {
+  /** Empty if the failure needs none of the losses. */
+  readonly neededLosses?: readonly PlacedLoss[] | undefined;
+  readonly losses?: NeededLosses | undefined;
+  readonly window?: Omit<FaultWindow, 'fault'> | undefined;
+  readonly condition?: DecidingCondition | undefined;
 }
 
 /** The combined accounts of the services that explain a violation. */
@@ -34,6 +49,7 @@ export interface ServiceAccounts extends Pick<ServiceAccount, 'firings' | 'figur
 export interface Passing {
   readonly run: RunActions;
   readonly faultGroup: FaultGroup;
+  readonly schedule: readonly ScheduledFault[];
   readonly difference: Difference | undefined;
   /** The likelier faults, without each of which a replay still had the same violation. */
   readonly unneeded: readonly FaultGroup[];

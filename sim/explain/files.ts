@@ -32,7 +32,7 @@ export function fileActions(capture: Capture, skipped: ReadonlySet<LaneId>): Loc
 }
 
 /** Returns the change to a file that a trace event records, if any. */
-function changeOf(capture: Capture, event: number): FileChange | undefined {
+export function changeOf(capture: Capture, event: number): FileChange | undefined {
   const { trace } = capture;
   switch (trace.kinds[event]) {
     case Kind.write:
@@ -68,8 +68,10 @@ function writeOf({ trace, recorder }: Capture, event: number): FileChange | unde
   const firstBytes = recorder.fileWrites.get(event);
   // A write without data only gives the file its name.
   if (bytes === 0) return { kind: 'create', path };
-  if (firstBytes === undefined) return undefined;
-  const data = isText(firstBytes) && !isSensitiveFile(path) ? abridge(toText(firstBytes), dataLabelMax) : '';
+  const data =
+    firstBytes !== undefined && isText(firstBytes) && !isSensitiveFile(path)
+      ? abridge(toText(firstBytes), dataLabelMax)
+      : '';
   return data === '' ? { kind: 'write', path, bytes } : { kind: 'writeText', data, path };
 }
 
@@ -149,20 +151,13 @@ class DiskActions {
   private undoneBy({ losses }: CrashOutcome): [FileAction, Loss | undefined][] {
     const unclaimed = Map.groupBy(losses, ({ kind, path }) => `${kind} ${path}`);
     const undone: [FileAction, Loss | undefined][] = [];
-    const laterPaths = new Set<string>();
     for (const { action, syncPath } of this.unsynced.toReversed()) {
       const { change } = action;
       const isName = changesName(change);
       const candidates = unclaimed.get(isName ? `${change.kind} ${change.path}` : `contents ${syncPath}`);
       const loss = candidates?.pop();
       if (isName ? loss === undefined : candidates === undefined) continue;
-      // A later change says more than the creation, and a lost removal matters only if the file is back.
-      const isMoot =
-        change.kind === 'create'
-          ? laterPaths.has(change.path)
-          : loss?.kind === 'remove' && loss.leftBytes === null;
-      if (!isMoot) undone.push([action, loss]);
-      laterPaths.add(change.kind === 'rename' ? change.from : change.path);
+      undone.push([action, loss]);
     }
     return undone;
   }

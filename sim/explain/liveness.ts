@@ -8,7 +8,7 @@
  *     6.0 s  api        waits for a mutex from here on   the waits that began then and never ended (waits.ts)
  *
  * A fault can do its damage long before the progress stops. The calls that it interrupted are then shown too,
- * with their retries. So are a close that discarded bytes, and a connection that was never replaced
+ * with their retries. So are a close that discarded bytes, and the successor of a connection or its absence
  * (closes.ts).
  */
 import { noFailure } from '../run/machines/process.ts';
@@ -27,16 +27,15 @@ import {
   outcomeOf,
   withoutNumbers,
 } from './action.ts';
-import { discardingCloses, unreplacedConnections } from './closes.ts';
-import { findRetry, lossesOfUsedFiles, mainLosses } from './disruptions.ts';
+import { discardingCloses, successorOf, unreplacedConnections } from './closes.ts';
+import { findRetry, lostWork } from './disruptions.ts';
 import type { Failure } from './failure.ts';
 import { isWarning } from './first_error.ts';
-import { valuesIn } from './ids.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
 import { actionsRead } from './reads.ts';
 import type { RunActions } from './run_actions.ts';
-import type { Selection } from './select.ts';
-import { disrupts, faultsMax, keptByShrinker, possibleCauses } from './suspect_faults.ts';
+import { rowsOfExperiments, type Selection } from './select.ts';
+import { disrupts, faultsMax, keptByShrinker, possibleCauses, provenFaults } from './suspect_faults.ts';
 import { endlessWaits } from './waits.ts';
 
 /** The most rows before the violation's. Most calls take one, although they count as two. */
@@ -103,21 +102,9 @@ export function selectLiveness(failure: Failure): Selection {
   const symptoms = [series[0]?.[0], waits[0]].filter((action) => action !== undefined);
   const faultGroups = faultsAround(failure, progress, symptoms);
   const failed = series.map(([action]) => action);
-  const unsynced = actions.filter(
-    (action) => action.kind === 'file' && faultGroups.some((fault) => disrupts(fault, action)),
-  );
-  const errorText = failed
-    .filter((action) => !isProcessChange(action, 'dataLoss'))
-    .map(contentOf)
-    .join(' ');
   const earlier = actions.filter((action) => action !== progress && !isSince(action));
-  const interrupted = neededFaults(failure, faultGroups).flatMap((fault) => interruptedCalls(fault, earlier));
-  const violationText = valuesIn(violation).join(' ');
-  const usedFiles = lossesOfUsedFiles(
-    actions,
-    failed.filter(({ kind }) => kind !== 'process'),
-    violationText,
-  );
+  const needed = neededFaults(failure, faultGroups);
+  const interrupted = needed.flatMap((fault) => interruptedCalls(fault, earlier));
   // Without a last progress, the last lines that the property read show the state that it rejects.
   const read = progress ? [] : actionsRead(failure, actions).flatMap((list) => list.slice(-1));
   const unreplaced =
@@ -126,17 +113,18 @@ export function selectLiveness(failure: Failure): Selection {
   const byImportance = [
     ...(progress === undefined ? read : [progress]),
     ...failed.slice(0, 1),
-    ...usedFiles,
+    ...lostWork(failure, actions),
+    ...needed.slice(0, 1).flatMap((fault) => successorOf(run, fault, endNs)),
     ...interrupted.slice(0, 1).flat(),
     ...waits.slice(0, waitRowsMin),
     ...unreplaced.slice(0, 1),
     ...discarding.slice(-1),
-    ...mainLosses(unsynced, errorText).slice(0, 1),
     ...interrupted.slice(1, interruptedCallsMax).flat(),
     ...failed,
     ...waits,
   ];
-  const shown = fitRows([...new Set(byImportance)], rowsMax - Math.min(faultGroups.length, faultsMax));
+  const rows = rowsMax - rowsOfExperiments(failure) - Math.min(faultGroups.length, faultsMax);
+  const shown = fitRows([...new Set(byImportance)], rows);
   return {
     actions: shown,
     evidence: new Set(shown.filter((action) => action === failed[0] || action === waits[0])),
@@ -171,7 +159,7 @@ function findLastProgress(failure: Failure, actions: readonly Action[], lateNs: 
   return stopped.sort(byOrder)[0];
 }
 
-/** Returns the calls that have failed by `endNs`, the error lines, the exits and the losses of data. */
+/** Returns the calls that have failed by `endNs`, the error lines and the exits. */
 function failuresAmong({ capture }: RunActions, actions: readonly Action[], endNs: number): Action[] {
   const { trace } = capture;
   const failedOperations = new Set<number | undefined>(
@@ -186,7 +174,7 @@ function failuresAmong({ capture }: RunActions, actions: readonly Action[], endN
   return actions.filter((action) => {
     if (action.kind === 'log') return isWarning(trace, action) || exitLines.has(action);
     if (action.kind === 'file') return action.change.kind === 'failedSync';
-    if (action.kind === 'process') return isProcessChange(action, 'failure', 'exit', 'dataLoss');
+    if (action.kind === 'process') return isProcessChange(action, 'failure', 'exit');
     if (endOf(action) > endNs) return false;
     if (failedOperations.has(action.operation) || action.sql?.result?.error !== undefined) return true;
     return action.kind === 'message' && (action.failure !== undefined || isErrorResponse(action));
@@ -261,7 +249,14 @@ function faultsAround(
   const suspects = new Set([...(passing ? [passing.faultGroup] : []), ...between, ...nearestFirst]);
   const count = between.length === 0 ? faultsMax - 1 : between.length + 1;
   const nearest = [...suspects].slice(0, count);
-  return [...new Set([...faultsOfMinority(failure), ...nearest, ...keptByShrinker(failure, faults)])];
+  return [
+    ...new Set([
+      ...faultsOfMinority(failure),
+      ...nearest,
+      ...provenFaults(failure),
+      ...keptByShrinker(failure, faults),
+    ]),
+  ];
 }
 
 const minorityFaultKinds = new Set(['kill', 'crash', 'stop', 'pause', 'partition']);

@@ -81,9 +81,14 @@ export class ReplayBudget {
     return replay;
   }
 
+  /** Reports that a replay starts, which may be a trial of an experiment. */
+  announceReplay(): void {
+    this.onReplay?.(++this.count);
+  }
+
   /** Runs a replay. It has no verdict if the scenario rejects the schedule or is not deterministic. */
   private attempt(run: () => Replay): Replay {
-    this.onReplay?.(++this.count);
+    this.announceReplay();
     try {
       const replay = run();
       if ('error' in replay) throw replay.error;
@@ -96,6 +101,6 @@ export class ReplayBudget {
 }
 
 /** Returns a replay's run together with its recorder, or undefined if it did not reach its end. */
-function captureOf(replay: Replay | undefined): Capture | undefined {
+export function captureOf(replay: Replay | undefined): Capture | undefined {
   return replay?.file && { ...replay.file, recorder: replay.file.world.recorder as Recorder };
 }

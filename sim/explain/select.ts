@@ -7,7 +7,8 @@
  *     errors        each program's first error that lasts (first_error.ts)
  *     causes        the ancestors of the evidence, and what went wrong among its descendants
  *     faults        for each fault, what it interrupted, the first message that it disrupted, and the retry
- *     files         what a power loss did to a file that a later step uses (disruptions.ts)
+ *     files         the changes whose loss an experiment has shown to be needed (disruptions.ts)
+ *     successors    the connection that replaced one which a fault ended (closes.ts)
  *     closes        a close that discarded bytes, if a selected action follows from it (closes.ts)
  *     services      the services' events that mention an id from a selected action
  *     stalls        the last goroutines that a `preempt` fault stalled
@@ -36,6 +37,7 @@ import {
   type Action,
   byOrder,
   contentOf,
+  isCreation,
   isDisrupted,
   isRoutineSetup,
   isProcessChange,
@@ -43,9 +45,9 @@ import {
   lastEventAt,
   shapeOf,
 } from './action.ts';
-import { discardingCloses } from './closes.ts';
+import { discardingCloses, successorOf } from './closes.ts';
 import { crashActions, lastWarnings } from './crash.ts';
-import { findRetry, lossesOfUsedFiles, mainLosses } from './disruptions.ts';
+import { findRetry, isLostWork, lostWork } from './disruptions.ts';
 import type { Failure } from './failure.ts';
 import { findLastingError } from './first_error.ts';
 import { actionsMentioning, idsIn, idsOfAction, valuesIn } from './ids.ts';
@@ -74,6 +76,7 @@ export interface Selection {
 
 /** The rows for actions and faults. With the violation, they fit one screen. */
 export const rowsMax = 13;
+const rowsPerExperiment = 2;
 const evidenceMax = 5;
 /** The most actions that a rule takes from a chain of causes or a sequence. */
 const chainMax = 3;
@@ -131,12 +134,15 @@ class Selector {
   private readonly evidence: Set<Action>;
   private readonly cited: readonly Action[];
   private readonly end: ViolationEnd;
+  /** Whether an experiment has shown what the fault did, so that its surroundings need no rows. */
+  private readonly isNarrowed: boolean;
   /** The actions up to the violation. */
   private readonly actions: readonly Action[];
 
   constructor(failure: Failure) {
     this.failure = failure;
     this.run = failure.run;
+    this.isNarrowed = (failure.experiments?.window ?? failure.experiments?.losses) !== undefined;
     // The rules add the rest of the evidence, including `cited`, when `select` runs.
     this.evidence = new Set(failure.accounts.evidence);
     this.cited = citedBy(failure.violation, this.run.all);
@@ -162,7 +168,7 @@ class Selector {
       const mentions = this.actionsWithViolationIds();
       this.nominateEach(mentions, Score.mentionsValue);
       this.addTransactions(mentions);
-      this.addUsedFiles();
+      this.nominateEach(lostWork(this.failure, this.actions), Score.reported);
     }
     const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.end.atNs);
     if (needsGuesses) {
@@ -175,7 +181,9 @@ class Selector {
     }
     this.addStalls();
     this.nominate(this.failure.passing?.difference?.failing, Score.firstDifference);
-    const actions = this.fillRows(rowsMax - Math.min(faultGroups.length, faultsMax));
+    const actions = this.fillRows(
+      rowsMax - rowsOfExperiments(this.failure) - Math.min(faultGroups.length, faultsMax),
+    );
     return { actions, evidence: this.evidence, faultGroups, endNs: this.end.atNs };
   }
 
@@ -238,6 +246,7 @@ class Selector {
   private addEvidence(action: Action, score: number): void {
     this.evidence.add(action);
     this.nominate(action, score);
+    if (this.isNarrowed && score < Score.cited) return;
     // The cause of a client's operation is just its previous operation, which explains nothing.
     if (action.operation === undefined) this.addCauses(action, score - Penalty.context);
     // The rest of this turn of the event loop. Each action's penalty depends on whether it is disrupted.
@@ -363,20 +372,13 @@ class Selector {
   private addConsequences(fault: FaultGroup, faultPenalty: number): void {
     const disrupted = this.actions.filter((action) => disrupts(fault, action));
     this.addDisruptedMessage(disrupted, faultPenalty);
-    const evidence = [...valuesIn(this.failure.violation), ...[...this.evidence].map(contentOf)].join(' ');
-    this.nominateEach(mainLosses(disrupted, evidence), Score.disrupted - faultPenalty);
+    const failedWork = disrupted.findLast((action) => action.kind !== 'message' && !isLostWork(action));
+    this.nominate(failedWork, Score.disrupted - faultPenalty);
+    this.nominateEach(successorOf(this.run, fault, this.end.atNs), Score.disrupted - faultPenalty);
     this.nominateEach(this.callsBeforeFailover(fault).slice(-examplesMax), Score.beforeFault - faultPenalty);
     const programs = fault.targets.filter((lane) => !this.run.internalLanes.has(lane));
-    if (interruptsProcess(fault))
+    if (interruptsProcess(fault) && !this.isNarrowed)
       for (const lane of programs) this.addInterruption(fault, lane, faultPenalty);
-  }
-
-  /** Nominates what a power loss did to the files that the property or an important action uses. */
-  private addUsedFiles(): void {
-    const { violation } = this.failure;
-    const paths = this.run.readsOf(violation).files.map(({ path }) => path);
-    const text = [...valuesIn(violation), ...paths].join(' ');
-    this.nominateEach(lossesOfUsedFiles(this.actions, this.importantActions(), text), Score.reported);
   }
 
   /** Nominates the most relevant `disrupted` message, its retry, and how the receiver acted on each. */
@@ -416,7 +418,7 @@ class Selector {
   /** Nominates a program's last actions before a fault interrupted it, and its first ones afterwards. */
   private addInterruption(fault: FaultGroup, lane: LaneId, faultPenalty: number): void {
     const { event: faultOrder, endNs } = fault;
-    const before = this.actionsOf(lane).filter(({ order }) => order < faultOrder);
+    const before = this.actionsOf(lane).filter((action) => action.order < faultOrder && !isCreation(action));
     // If the fault has no recorded end, everything after its start counts.
     const isFaultOver = (atNs: number): boolean => endNs === undefined || atNs >= endNs;
     const after = this.actionsOf(lane).filter(({ atNs, order }) => order > faultOrder && isFaultOver(atNs));
@@ -475,6 +477,11 @@ class Selector {
   }
 }
 
+/** Returns the rows that the steps give up, so that the experiments' results fit the same screen. */
+export function rowsOfExperiments({ experiments: { window, losses, condition } = {} }: Failure): number {
+  return rowsPerExperiment * [window, losses, condition].filter((result) => result !== undefined).length;
+}
+
 /** Returns the rows that an action needs. A call that fails has one for its arrow and one for its error. */
 function rowsOf(action: Action): number {
   const hasArrow = action.kind === 'message' && action.to !== action.lane;
@@ -483,8 +490,12 @@ function rowsOf(action: Action): number {
 
 type ViolationEnd = Pick<Action, 'atNs' | 'order'>;
 
-/** Returns when a violation is complete: it is reported, and the responses that it cites have arrived. */
-function endOfViolation({ run, violation, accounts }: Failure, cited: readonly Action[]): ViolationEnd {
+/**
+ * Returns when a violation is complete: it is reported, the responses that it cites have arrived, and the
+ * faults that it needs have landed.
+ */
+function endOfViolation(failure: Failure, cited: readonly Action[]): ViolationEnd {
+  const { run, violation, accounts, lateFault = [] } = failure;
   const { trace } = run.capture;
   const actions = [...cited, ...accounts.steps];
   // A response that arrives after its call has failed is no evidence: the caller never saw it.
@@ -493,7 +504,7 @@ function endOfViolation({ run, violation, accounts }: Failure, cited: readonly A
     .filter(({ failure }) => failure === undefined)
     .map(({ response }) => response?.arrival)
     .filter((arrival) => arrival !== undefined);
-  const atNs = Math.max(...[violation, ...actions, ...arrivals].map((each) => each.atNs));
+  const atNs = Math.max(...[violation, lateFault, ...actions, ...arrivals].flat().map((each) => each.atNs));
   // Many events can share that time. Stop at the last cited event or action among them, or else include them
   // all. An arrival only extends the time: its call has started earlier, and so is included anyway.
   const citedEvents = violation.evidence;

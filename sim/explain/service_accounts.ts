@@ -12,7 +12,7 @@ import { likelyEvidence } from './reads.ts';
 
 /** Merges the accounts of the violation that the services and the consensus groups give. */
 export function serviceAccountsOf(
-  failure: Pick<Failure, 'run' | 'violation' | 'faultGroups'>,
+  failure: Pick<Failure, 'run' | 'violation' | 'faultGroups' | 'experiments'>,
 ): ServiceAccounts {
   const {
     run: { capture, all },
@@ -28,7 +28,7 @@ export function serviceAccountsOf(
         );
   const lines = [...cited, ...read].filter(({ kind }) => kind === 'log').map(({ order }) => order);
   const ofServices = capture.services.flatMap(({ name, instance }) => {
-    const account = instance.explain?.(violation, lines) ?? null;
+    const account = instance.explain?.(violation, lines, failure.experiments?.neededLosses ?? []) ?? null;
     return account === null ? [] : [{ name, ...account }];
   });
   const accounts = [...ofServices, ...consensusAccounts(capture.world, violation)];

@@ -52,7 +52,18 @@ export function suspectFaults(
   );
   const suspects = relevant.slice(0, faultsMax).map(({ fault }) => fault);
   const ofRecovery = cannotBeRuledOut(failure) ? faults.filter(({ inRecovery }) => inRecovery) : [];
-  return [...new Set([...suspects, ...keptByShrinker(failure, faults), ...ofRecovery])];
+  return [
+    ...new Set([...provenFaults(failure), ...suspects, ...keptByShrinker(failure, faults), ...ofRecovery]),
+  ];
+}
+
+/** Returns the faults that replays have shown to be needed. The steps always have them. */
+export function provenFaults({ run, faultGroups, passing, lateFault, experiments }: Failure): FaultGroup[] {
+  const { timesNs } = run.capture.trace;
+  const powerLosses = (experiments?.neededLosses ?? []).map(({ lane, event }) =>
+    faultGroups.find(({ atNs, lanes }) => atNs === timesNs[event] && lanes.includes(lane)),
+  );
+  return [passing?.faultGroup, lateFault, ...powerLosses].filter((fault) => fault !== undefined);
 }
 
 /**
@@ -195,7 +206,10 @@ function endOfMessageNs({ request, response, failure }: MessageAction): number {
  * A partition of `a` from `b, c` has the target `a` and all three as `lanes`, so it affects a-b, but neither
  * b-c nor a-d. A fault on links without any `lanes` affects every path.
  */
-function affectsPath({ lanes, targets, isOnLinks }: FaultGroup, endpoints: readonly LaneId[]): boolean {
+export function affectsPath(
+  { lanes, targets, isOnLinks }: FaultGroup,
+  endpoints: readonly LaneId[],
+): boolean {
   const hasTarget = endpoints.some((lane) => targets.includes(lane));
   if (!isOnLinks) return hasTarget;
   const isWholeNetwork = lanes.length === 0;

@@ -218,6 +218,7 @@ export class ScenarioLoader {
       address: test?.address ?? file,
       baselines: baselineCacheOf(given as object),
       reloadMachines: test?.programs?.reloadMachines,
+      probeMachines: test?.programs?.probeMachines,
       reference,
       code,
     });
@@ -278,7 +279,7 @@ export class ScenarioLoader {
 
   private fromFile(
     address: string,
-    { scenario, sources, reload, programs, bundle, parameters }: ScenarioFile,
+    { scenario, sources, reload, programs, probeMachines, bundle, parameters }: ScenarioFile,
     entries?: Fingerprint,
   ): LoadedScenario {
     const { file, query } = splitParameters(address);
@@ -300,6 +301,7 @@ export class ScenarioLoader {
       hasOwnSeedPrefix: Boolean(seedPrefix),
       reload: () => prepare(reload()),
       reloadMachines: programs?.reloadMachines,
+      probeMachines,
       reference: () => ({
         address,
         file: { bundle: bundle(), programBundle: programs?.path, fingerprint: code.fingerprint },
@@ -354,6 +356,7 @@ export class ScenarioLoader {
       address,
       ...(file && { reload: () => prepare(file.reload()) }),
       reloadMachines: programs?.reloadMachines,
+      probeMachines: programs?.probeMachines ?? file?.probeMachines,
       reference: () => ({ address, file: { bundle, fingerprint: code.fingerprint } }),
       code,
     });

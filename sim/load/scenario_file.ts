@@ -17,6 +17,7 @@ import { decodeText } from '../host/text_file.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from '../files/errors.ts';
 import { applyParameters, parametersOf, splitParameters } from './parameters.ts';
+import { writeProbedBundle } from './probed_bundle.ts';
 import { needsProgramBundle, programHost } from './program_modules.ts';
 import { useSourceMaps, writeBundle } from './scenario_bundle.ts';
 import { checkSharedVariables } from './shared_variables.ts';
@@ -40,6 +41,8 @@ export interface ScenarioFile {
   readonly reload: () => CompleteScenario;
   /** Absent unless its callback programs have a bundle of their own. */
   readonly programs?: ProgramBundle | undefined;
+  /** See `ScenarioOrigin.probeMachines`. Absent unless it has callback programs. */
+  readonly probeMachines?: ProgramBundle['probeMachines'] | undefined;
   /** Returns the path of the file's bundle. It is built on first use, and deleted at exit. */
   readonly bundle: () => string;
 }
@@ -49,6 +52,8 @@ export interface ProgramBundle {
   readonly path: string;
   /** See `ScenarioOrigin.reloadMachines`. */
   readonly reloadMachines: () => CompleteScenario['machines'];
+  /** See `ScenarioOrigin.probeMachines`. */
+  readonly probeMachines: () => ProgramBundle['reloadMachines'];
 }
 
 /** Node evaluates a module once per thread, so all loaders of a thread must share its first instance. */
@@ -148,7 +153,13 @@ function programsOf(address: string, path: string, { default: evaluate }: Bundle
   return {
     path,
     reloadMachines: () => (programHost.whileLoading(evaluateScenario) as CompleteScenario).machines,
+    probeMachines: () => probedMachines(address, path),
   };
+}
+
+function probedMachines(address: string, bundle: string): ProgramBundle['reloadMachines'] {
+  const path = withLoadErrors(splitParameters(address).file, () => writeProbedBundle(bundle));
+  return requirePrograms(address, path).reloadMachines;
 }
 
 /** Throws UsageError if a scenario's or a test's file cannot be read, or is not UTF-8. */
@@ -203,6 +214,7 @@ function scenarioFileOf(
   return {
     scenario,
     programs,
+    probeMachines: hasPrograms ? () => probedMachines(address, programBundle ?? bundle()) : undefined,
     sources,
     reload,
     bundle,

@@ -22,7 +22,8 @@ export function explained(request: RunRequest, file: RunFile, options: ReportedR
   // Writing a trace redacts it too, but without the scenario's settings.
   if (!quotesProgram(file.info) && settingsOf(request.scenario).length === 0) return file;
   if (file.info.verdict.violations.length === 0) return redacted(request, file);
-  const { info, ...rest } = explainRun(request, file, { readSource: readProjectFile, ...options });
+  const defaults = { readSource: readProjectFile, hasExperiments: process.env['DETCD_EXPERIMENTS'] !== '0' };
+  const { info, ...rest } = explainRun(request, file, { ...defaults, ...options });
   // A report may be shared, so it must not reveal where the project is.
   const reproduce = options.reproduce?.replaceAll(projectPrefix(), '');
   const explanation = info.explanation && {

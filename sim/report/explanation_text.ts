@@ -7,6 +7,8 @@ import { abridge } from '../explain/action.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { Explanation, MessageFate, MessageStep, Step } from '../trace/explanation.ts';
 import type { StructuredMessage } from '../base/message.ts';
+import type { Finding } from '../trace/summary/experiments_text.ts';
+import type { SourceLine } from '../trace/violation.ts';
 import { hanging } from './format.ts';
 
 const nameOf = ({ columns }: Explanation, column: number): string => columns[column]?.name ?? '';
@@ -34,7 +36,11 @@ function describeStep(explanation: Explanation, step: Step, message?: Structured
 }
 
 /** Names a step's line of code. The title has the violation's, so its directory is not repeated. */
-function placeOf({ violation: { location } }: Explanation, { kind, source }: Step): string {
+function placeOf(
+  { violation: { location } }: Explanation,
+  source: SourceLine | undefined,
+  kind?: Step['kind'],
+): string {
   if (source === undefined) return '';
   const { file, line } = source;
   if (kind === 'violation' && file === location?.file && line === location.line) return '';
@@ -47,17 +53,42 @@ function placeOf({ violation: { location } }: Explanation, { kind, source }: Ste
  * of code that failed.
  */
 export function stepLines(explanation: Explanation, message?: StructuredMessage): string[] {
-  const rows = explanation.steps.map((step) => {
-    const [actor, what] = describeStep(explanation, step, message);
-    return {
-      time: formatShortTime(step.atNs),
-      actor: printable(actor),
-      what: what + placeOf(explanation, step),
-    };
-  });
+  return tableLines(
+    explanation.steps.map((step) => {
+      const [actor, what] = describeStep(explanation, step, message);
+      return { atNs: step.atNs, actor, what: what + placeOf(explanation, step.source, step.kind) };
+    }),
+    '  ',
+  );
+}
+
+/** Formats the statements of the experiments, each with the steps that it refers to. */
+export function findingLines(explanation: Explanation, findings: readonly Finding[]): string[] {
+  return findings.flatMap(({ statement, steps }) => [
+    ...hanging('  ', statement.message, 2),
+    ...tableLines(
+      steps.map(({ atNs, actor, receiver, label, source }) => ({
+        atNs,
+        actor: receiver === undefined ? actor : `${actor} -> ${receiver}`,
+        what: label.message + placeOf(explanation, source),
+      })),
+      '    ',
+    ),
+  ]);
+}
+
+function tableLines(
+  steps: readonly { atNs: number; actor: string; what: string }[],
+  indent: string,
+): string[] {
+  const rows = steps.map(({ atNs, actor, what }) => ({
+    time: formatShortTime(atNs),
+    actor: printable(actor),
+    what,
+  }));
   const widthOf = (column: 'time' | 'actor'): number => Math.max(...rows.map((row) => row[column].length));
   return rows.flatMap(({ time, actor, what }) =>
-    hanging(`  ${time.padStart(widthOf('time'))}  ${actor.padEnd(widthOf('actor'))}  `, what),
+    hanging(`${indent}${time.padStart(widthOf('time'))}  ${actor.padEnd(widthOf('actor'))}  `, what),
   );
 }
 

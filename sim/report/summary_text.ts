@@ -24,7 +24,7 @@ import { type FailureSummary, summaryOf } from '../trace/summary/summary.ts';
 import type { CheckResult, ViolationDetail } from '../trace/violation.ts';
 import { isSuiteRun } from '../trace/activity.ts';
 import { countTests, goroutineRows, suiteLines } from './suite_text.ts';
-import { stepLines } from './explanation_text.ts';
+import { findingLines, stepLines } from './explanation_text.ts';
 import { formatRow, formatStatement, hanging, plural, wrappedRow } from './format.ts';
 import { outlineLines } from './outline_text.ts';
 import { abridge, runNoteLines } from './verdict.ts';
@@ -147,7 +147,7 @@ function failureSentence({ headline, message, ...property }: FailureSummary): st
 }
 
 function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean): string[] {
-  const { headline, message, steps, control, bugs, others } = failure;
+  const { headline, message, steps, control, findings, bugs, others } = failure;
   const { explanation, input, lanes, verdict } = info;
   const all = verbose ? (verdict.violations[0]?.details ?? []) : failure.details;
   const details = all.filter(({ role }) => role !== 'goroutines');
@@ -173,6 +173,7 @@ function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean):
       ? []
       : ['', ...stepLines({ ...explanation, steps: shown }, message), '']),
     ...(remarks.length === 0 ? [] : hanging('  ', remarks.join(' '), 2)),
+    ...(explanation === undefined ? [] : findingLines(explanation, findings)),
     ...detailLines(true),
     ...goroutineRows(all, verbose),
     ...(input === undefined ? [] : wrappedRow('input', input)),

@@ -30,9 +30,16 @@ const unitsFor = {
   confirmingFaults: 4,
   /** The search for a passing run, and the run without faults. The unit is the shown run. */
   explaining: 4,
+  /** The experiments of sim/explain/experiments.ts. Each usually ends, or does not apply, well before that. */
+  narrowingLosses: 12,
+  movingFault: 32,
+  forcing: 28,
   /** One of the attempts that the user has asked for: a candidate and its control run. */
   attempt: 3,
 };
+
+/** A purpose that has a budget. */
+export type Purpose = keyof typeof unitsFor;
 
 /** The smallest unit, so that a cheap failure gets more runs. */
 const unitMin = 100_000;
@@ -62,7 +69,7 @@ export function workOf({ info, trace }: RunFile, costOf = shrinkCosts): number {
 }
 
 /** Returns the work that a failing run may get for one purpose. */
-export function budgetFor(purpose: keyof typeof unitsFor, failing: RunFile): number {
+export function budgetFor(purpose: Purpose, failing: RunFile): number {
   return unitsFor[purpose] * Math.max(unitMin, countedWorkOf(failing));
 }
 

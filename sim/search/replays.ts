@@ -124,6 +124,8 @@ export interface ReplayOptions extends Pick<RunRequest, 'capture'> {
    * runs to its end).
    */
   readonly isDecided?: (soFar: Outcome) => boolean;
+  /** Called at time 0. Only `simulate` takes it, because it may change the run. */
+  readonly onOpen?: (run: Run) => void;
 }
 
 /** A replay may have this many times the events of the failing run. */
@@ -239,13 +241,14 @@ export function simulate(
   base: RunRequest,
   runCase: RunCase,
   eventsMax: number,
-  { capture, isDecided }: ReplayOptions = {},
+  { capture, isDecided, onOpen }: ReplayOptions = {},
 ): Replay {
   let earlyOutcome: Outcome | undefined;
   let run: Run | undefined;
   try {
     // The shrinker needs the violations in the runner's own order: see `findViolation`.
     run = openRun({ ...requestOfCase(base, runCase), failure: undefined, ...(capture && { capture }) });
+    onOpen?.(run);
     const { world, services } = run;
     const hasOwnBudget = world.eventsMax <= eventsMax;
     if (!hasOwnBudget) world.eventsMax = eventsMax;

@@ -1,5 +1,5 @@
 /**
- * The results of the experiments on a failing run (sim/explain/experiments). They are plain JSON, and are
+ * The results of the experiments on a failing run (sim/explain/experiments.ts). They are plain JSON, and are
  * stored as `Explanation.experiments`. Every string may come from the program under test, so a renderer must
  * escape it.
  */
@@ -49,7 +49,7 @@ export interface FaultWindow {
 export interface NeededLosses {
   /** How many unsynced files and names the power losses before the violation have lost. */
   readonly lostCount: number;
-  /** The run passes if any one of these survives. Never empty. */
+  /** It does not happen if any one of these survives too. Never empty. */
   readonly needed: readonly NeededLoss[];
 }
 

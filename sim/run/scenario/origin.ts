@@ -29,6 +29,11 @@ export interface ScenarioOrigin {
    * @internal
    */
   readonly reloadMachines?: (() => CompleteScenario['machines']) | undefined;
+  /**
+   * Returns a version of `reloadMachines` whose conditions report to `World.conditionProbe`.
+   * @internal
+   */
+  readonly probeMachines?: (() => () => CompleteScenario['machines']) | undefined;
   /** Returns `RunInfo.fingerprint` for the finished run that had this world. */
   readonly fingerprintOfRun?: (world: object) => Fingerprint;
   /** @internal */

@@ -311,9 +311,19 @@ export interface ServiceInstance<
   /**
    * Returns the account of a violation of one of its own properties, or of a user's property that rests on
    * the service. Returns null for any other. `lines` are the trace events of the log lines behind it.
+   * `losses` are the files whose loss the failure needs, if an experiment has found any.
    * @internal
    */
-  explain?(violation: Violation, lines: readonly number[]): ServiceAccount | null;
+  explain?(
+    violation: Violation,
+    lines: readonly number[],
+    losses: readonly { readonly lane: number; readonly path: string }[],
+  ): ServiceAccount | null;
+  /**
+   * Describes the message of a `send` event of one of its machines, in a few words.
+   * @internal
+   */
+  describeSend?(event: number): string | undefined;
   /**
    * Returns any violation of the run, with a `cause` added if it recognizes one of its known bugs.
    * @internal
@@ -373,6 +383,7 @@ export const instanceSchema: z.ZodType = z
     damage: syncFunction,
     describeCall: syncFunction,
     explain: syncFunction,
+    describeSend: syncFunction,
     identify: syncFunction,
     query: syncFunction,
     summarize: syncFunction,

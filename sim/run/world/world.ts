@@ -44,6 +44,7 @@ import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
 import { OpenItems } from './open_items.ts';
 import type { CallDescriber } from '../../protocols/grpc.ts';
+import type { ConditionProbe } from './conditions.ts';
 import type { Recorder } from './recorder.ts';
 import { toExactJson } from '../../trace/literals.ts';
 import type { ViolationMessage } from '../../trace/subject.ts';
@@ -272,6 +273,11 @@ export class World implements Topology {
    * @internal
    */
   recorder: Recorder | null = null;
+  /**
+   * Set in an experiment on the conditions of programs, before any of them starts.
+   * @internal
+   */
+  conditionProbe: ConditionProbe | undefined;
   /**
    * The variables of the scenario's `env`, which override those of each of the user's programs.
    * @internal

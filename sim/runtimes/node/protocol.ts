@@ -14,6 +14,7 @@ import type { TurnBreakpoint } from './breakpoint/hit_collector.ts';
 import type { Coverage } from './code_coverage/counts.ts';
 import type { RuntimeWaits } from '../../run/world/snapshot.ts';
 import type { HostInput } from '../../host/inputs.ts';
+import type { ProbeResult, ProbeSettings } from '../../run/world/conditions.ts';
 import type { Executable, ProgramFiles } from './launch/executable.ts';
 import type { PortMessage } from './task_ports.ts';
 
@@ -62,6 +63,8 @@ export interface ProcessSpec {
   readonly child?: ChildSetup | undefined;
   /** Whether the run's code coverage is counted. */
   readonly hasCoverage: boolean;
+  /** Set if an experiment probes the conditions of its program. */
+  readonly probe?: ProbeSettings | undefined;
   /** The level of detail that the run's recorder captures. Absent if the run has no recorder. */
   readonly capture?: 'sources' | 'messages' | undefined;
 }
@@ -77,8 +80,8 @@ export type TurnEvent =
   | readonly ['graceExpired']
   | readonly ['wake', 'ok' | 'timed-out'];
 
-/** The machine's monotonic and wall-clock time during a turn. */
-export type TurnClocks = readonly [nowNs: number, wallMs: number];
+/** The machine's monotonic and wall-clock time during a turn, and the true virtual time. */
+export type TurnClocks = readonly [nowNs: number, wallMs: number, trueNs: number];
 
 /** The methods of the worker thread that the simulation's thread can call. */
 export interface WorkerCalls {
@@ -95,6 +98,8 @@ export interface WorkerCalls {
   startCoverage(): void;
   /** Returns the code coverage of a session in this thread, and forgets it. */
   takeCoverage(session: number): Coverage;
+  /** Returns what the probe of a session has observed in this thread, and forgets it. */
+  takeProbeResult(session: number): ProbeResult;
   /**
    * Runs a process until its event loop is idle. Returns the queued system calls that it has not sent yet.
    */

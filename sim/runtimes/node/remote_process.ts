@@ -49,7 +49,10 @@ export class RemoteProcess implements WorldCalls {
   start(executable: Executable, calls: object, child?: ChildSetup): void {
     if (child?.thread !== undefined) this.session.borrowThread(this.id);
     const { name, pid, machine } = this.host;
-    const { recorder } = this.host.world;
+    const { recorder, conditionProbe } = this.host.world;
+    // Forcing a condition of a workload or a test would change the question.
+    const isProgram = !('builtIn' in executable) && executable.isWorkload !== true && !executable.test;
+    this.session.probe = conditionProbe;
     this.calls = calls;
     if (recorder?.hasSources === true) this.host.describeWaits = () => this.describeWaits();
     if (!('builtIn' in executable))
@@ -63,6 +66,7 @@ export class RemoteProcess implements WorldCalls {
       executable,
       child,
       hasCoverage: this.session.coverage !== undefined,
+      probe: isProgram ? conditionProbe?.settings : undefined,
       capture:
         recorder === null
           ? undefined
@@ -88,7 +92,11 @@ export class RemoteProcess implements WorldCalls {
   turn(...event: TurnEvent): void {
     if (this.isBlocked) return this.whenUnblocked(() => this.turn(...event));
     const { host } = this;
-    const clocks = [host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs))] as const;
+    const clocks = [
+      host.nowNs(),
+      Number(host.wallNs() / BigInt(nsPerMs)),
+      host.world.scheduler.nowNs,
+    ] as const;
     const breakpoint = hitCollectors.get(host.world)?.breakpointFor(host.machine.number);
     this.polls = undefined;
     try {

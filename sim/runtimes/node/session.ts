@@ -12,6 +12,7 @@ import { startThread } from '../../../core/host/threads.ts';
 import { printError } from '../../../core/host/printing.ts';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
+import type { ConditionProbe } from '../../run/world/conditions.ts';
 import type { World } from '../../run/world/world.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { watchForLoops } from '../../watchdog/watchdog.ts';
@@ -19,7 +20,7 @@ import { claimCallState, sharedCallTable } from '../../watchdog/watchdog_table.t
 import { youngBytesOf } from '../../world/host_memory.ts';
 import { CallField, openCall } from '../../world/open_call.ts';
 import { Channel } from './channel.ts';
-import { type Coverage, currentCoverage } from './code_coverage/counts.ts';
+import { currentCoverage } from './code_coverage/counts.ts';
 import { addInputs, type HostInput, type InputLog, inputsOf } from '../../host/inputs.ts';
 import type { ProgramFiles } from './launch/executable.ts';
 import { spinErrorName, turnSecondsMax, type WorkerCalls, type WorldCalls } from './protocol.ts';
@@ -185,14 +186,15 @@ class WorkerThread {
       callState[CallField.limitSeconds] = seconds;
   }
 
-  /** Ends a session in this thread. Adds its inputs here to `log`, and the code that ran to `coverage`. */
-  closeSession(id: number, log: InputLog, coverage: Coverage | undefined): void {
+  /** Ends a session in this thread. Adds its inputs here to `log`, and what it observed to the session. */
+  closeSession({ id, coverage, probe }: WorkerSession, log: InputLog): void {
     for (const each of this.call((worker) => worker.closeSession(id))) {
       if (typeof each !== 'number') this.inputs.push(each);
       log.add(typeof each === 'number' ? (this.inputs[each] as HostInput) : each);
     }
     if (coverage !== undefined)
       for (const file of this.call((worker) => worker.takeCoverage(id))) coverage.push(file);
+    probe?.add(this.call((worker) => worker.takeProbeResult(id)));
   }
 
   /** Returns whether the thread can take a new run. See `WorkerCalls.refresh`. */
@@ -283,6 +285,8 @@ export class WorkerSession {
   readonly id = ++sessionCount;
   /** Gets the session's code coverage, if that is counted. */
   readonly coverage = currentCoverage();
+  /** Gets the conditions that its programs evaluate, in an experiment. */
+  probe: ConditionProbe | undefined;
   private readonly thread = currentThread(this.coverage !== undefined);
   /** The real threads of the programs' worker threads, by process id. */
   private readonly borrowed = new Map<number, WorkerThread>();
@@ -340,7 +344,7 @@ export class WorkerSession {
       if (thread.isTerminated) continue;
       // Any call but a wake-up ends a thread that is blocked, and has no other effect then.
       thread.call((worker) => worker.release([]));
-      thread.closeSession(this.id, this.log, this.coverage);
+      thread.closeSession(this, this.log);
       if (spareThreads.length < spareThreadsMax) spareThreads.push(thread);
       else thread.retire();
     }
@@ -364,7 +368,7 @@ export class WorkerSession {
     if (this.isClosed || this.thread.isTerminated) return;
     this.isClosed = true;
     this.thread.openSessions--;
-    this.thread.closeSession(this.id, this.log, this.coverage);
+    this.thread.closeSession(this, this.log);
     // A run may be part of a larger computation, such as a database's setup.
     addInputs(this.log);
     if (this.thread !== sharedThread && this.thread.openSessions === 0) this.thread.retire();

@@ -49,12 +49,19 @@ function describeNeed({ kind, path, machine }: NeededLoss, count: number, needed
     rename: msg('experiment/rename', 'the rename to {path} on {machine}', file),
     remove: msg('experiment/remove', 'the removal of {path} on {machine}', file),
   }[kind];
-  return count > 1 && neededCount === 1
-    ? msg('experiment/only-loss', 'Of {count} lost files and names, the failure needs only {loss}.', {
-        count,
-        loss,
-      })
-    : msg('experiment/needed-loss', 'The run passes if the power loss spares {loss}.', { loss });
+  if (count === 1) return msg('experiment/needed-loss', 'The failure needs the loss of {loss}.', { loss });
+  const fields = { count, neededCount, loss };
+  return neededCount === 1
+    ? msg(
+        'experiment/only-loss',
+        'Of {count} lost files and names, the failure needs only the loss of {loss}.',
+        { count, loss },
+      )
+    : msg(
+        'experiment/several-losses',
+        'Of {count} lost files and names, the failure needs the loss of {neededCount}, including {loss}.',
+        fields,
+      );
 }
 
 function describeHistory({ kind, sync }: NeededLoss): StructuredMessage {
@@ -72,11 +79,11 @@ function describeCondition(condition: DecidingCondition): StructuredMessage {
   const place = `${source.file}:${source.line}`;
   const runs =
     count === 0
-      ? msg('experiment/this-run', 'This run passes')
-      : msg('experiment/these-runs', 'This run and {count} like it pass', { count });
+      ? msg('experiment/this-run', 'this run passes')
+      : msg('experiment/these-runs', 'this run and {count} like it pass', { count });
   return msg(
     'experiment/condition',
-    '{runs} if `{code}` ({place}) is {value} from {time} on. That locates the decision, and is no fix.',
+    'If `{code}` ({place}) is {value} from {time} on, {runs}. That locates the decision, and is no fix.',
     { runs, code, place, value, time: formatShortTime(atNs) },
   );
 }

@@ -51,7 +51,14 @@ import {
   nodeCopier,
   VirtualDirectory,
 } from './names.ts';
-import { crashFiles, type CrashOutcome, drawMode, lossesOf } from './power_loss.ts';
+import {
+  crashFiles,
+  type CrashOutcome,
+  drawMode,
+  kindOfChange,
+  lossesOf,
+  type SparedLoss,
+} from './power_loss.ts';
 import { drawTraits, type FilesystemTraits } from './traits.ts';
 
 /** The size of a block, which holds one page. */
@@ -97,6 +104,11 @@ export interface DiskHost {
  * crash outcomes from the stream passed to `crash`.
  */
 export class VirtualDisk implements Disk {
+  /**
+   * Set in an experiment. It is called once for each power loss, and returns what that must not undo.
+   * @internal
+   */
+  nextSpared: (() => readonly SparedLoss[]) | undefined;
   readonly faults = noDiskFaults();
   latency: DiskLatency;
   /**
@@ -792,10 +804,15 @@ export class VirtualDisk implements Disk {
     if (this.hasLied && outcome !== 'keep')
       this.lossAfterLieNs = Math.min(this.lossAfterLieNs, this.host.nowNs());
     this.hasLied = false;
-    const damages = crashFiles(this.names, outcome, random);
+    const spared = this.nextSpared?.() ?? [];
+    const damages = crashFiles(this.names, outcome, random, spared);
     const files = damages.filter(({ keptSectors, droppedSectors }) => keptSectors + droppedSectors > 0);
-    const keepName = (stream: Random) => outcome === 'keep' || (outcome === 'tear' && stream.below(2) === 1);
-    const { kept, lost } = this.names.crash(keepName, random);
+    const { kept, lost } = this.names.crash(
+      (change) =>
+        outcome === 'keep' ||
+        (outcome === 'tear' && random.below(2) === 1) ||
+        spared.some(({ kind, path }) => path === change.path && kind === kindOfChange(change)),
+    );
     this.holders.clear();
     const survivors = this.names.files();
     for (const file of survivors) file.allocatedBytes = roundUpToPage(file.size);

@@ -7,7 +7,6 @@
  */
 import { assert } from '../../../core/base/assert.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
-import type { Random } from '../../../core/ports.ts';
 import type { VirtualFile } from './files.ts';
 
 /** The file or directory that a name refers to. */
@@ -302,8 +301,8 @@ export class Namespace {
    * Simulates a power loss. It persists each unsynced name change for which `keep` returns true, and those
    * that it depends on. It then resets every directory to its durable entries, and returns the lost changes.
    */
-  crash(keep: (random: Random) => boolean, random: Random): { kept: number; lost: NameChange[] } {
-    const drawn = new Set(this.pending.filter(() => keep(random)));
+  crash(keep: (change: NameChange) => boolean): { kept: number; lost: NameChange[] } {
+    const drawn = new Set(this.pending.filter(keep));
     // A later change to a new file or to its name has the same result with and without the creation.
     const kept = withDependencies(this.pending, drawn, ({ isNewFile }) => !isNewFile);
     for (const file of this.files()) file.links = 0;

@@ -31,6 +31,9 @@ export type Loss = { readonly path: string } & Readonly<
   | { kind: 'create' | 'rename' }
 >;
 
+/** A loss that an experiment prevents. */
+export type SparedLoss = Pick<Loss, 'kind' | 'path'>;
+
 interface FileOutcome {
   readonly path: string;
   readonly keptSectors: number;
@@ -58,12 +61,21 @@ export function formatCrashOutcome({ files, keptNames, droppedNames }: Omit<Cras
  * Applies a power loss to the contents of every file. `mode` must not be 'random'. Returns the files that had
  * unsynced sectors or lost an unsynced size, sorted by path.
  */
-export function crashFiles(names: Namespace, mode: CrashMode, random: Random): FileDamage[] {
+export function crashFiles(
+  names: Namespace,
+  mode: CrashMode,
+  random: Random,
+  spared: readonly SparedLoss[],
+): FileDamage[] {
   const outcomes: FileDamage[] = [];
+  const sparedPaths = new Set(spared.filter(({ kind }) => kind === 'contents').map(({ path }) => path));
   for (const file of names.files()) {
     const counts = { kept: 0, dropped: 0 };
     const bytes = file.size;
-    if (mode === 'keep') file.crashKeeping(counts);
+    const isSpared = sparedPaths.size > 0 && file.hasUnsynced() && sparedPaths.has(names.pathOf(file));
+    // The draws stay the same, so that the other files fare as they would have.
+    if (isSpared && mode === 'tear') tearFile(file.clone(), random, { kept: 0, dropped: 0 });
+    if (mode === 'keep' || isSpared) file.crashKeeping(counts);
     else if (mode === 'drop') file.crashDropping(counts);
     else tearFile(file, random, counts);
     const { kept: keptSectors, dropped: droppedSectors } = counts;
@@ -111,9 +123,16 @@ export function lossesOf(
       const leftBytes = names.file(path)?.size ?? null;
       return { kind: 'contents', path, bytes, leftBytes, isTorn: keptSectors > 0 };
     });
-  const ofNames = lost.map(({ removeFrom, addTo, path, node }): Loss => {
-    if (addTo !== null) return { kind: removeFrom === null ? 'create' : 'rename', path };
-    return { kind: 'remove', path, leftBytes: node.kind === 'file' && node.links > 0 ? node.size : null };
+  const ofNames = lost.map((change): Loss => {
+    const [kind, { path, node }] = [kindOfChange(change), change];
+    if (kind !== 'remove') return { kind, path };
+    return { kind, path, leftBytes: node.kind === 'file' && node.links > 0 ? node.size : null };
   });
   return [...ofContents, ...ofNames];
+}
+
+/** Names what a change has done to its path. */
+export function kindOfChange({ removeFrom, addTo }: NameChange): 'create' | 'rename' | 'remove' {
+  if (addTo === null) return 'remove';
+  return removeFrom === null ? 'create' : 'rename';
 }

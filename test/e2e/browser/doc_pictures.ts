@@ -149,7 +149,7 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
       },
       commands: ['npm install write-file-atomic@6.0.0', 'node ids.test.mjs'],
     },
-    shows: [/occurred twice/, /directory \S+ not synced/, /loses unsynced changes to directories/],
+    shows: [/occurred twice/, /directory \S+ not synced/, /the failure needs/i],
     endsWith: '.step',
   },
   counterexample: {

@@ -43,7 +43,7 @@ export const causeSteps: Readonly<Record<BugId, CauseStep | null>> = {
   'log-cut-at-any-damage': step('n3', 'cuts-synced', { index: 45, last: 6 }),
   'torn-tail-is-fatal': step('n2', 'writes', { from: 17_800, fate: 'never synced' }),
   'log-chain-per-file': step('n1', 'reads-back', { index: 11, term: 2 }),
-  'rename-not-synced': step('n2', 'renames-unsynced', { target: 'wal' }),
+  'rename-not-synced': step('n2', 'renames', { target: 'wal' }),
   'log-reopens-at-start': step('n2', 'writes-over', { from: 0 }),
   'meta-before-data': step('n3', 'writes-meta-first'),
   'page-freed-early': step('n2', 'writes-live-pages', { reused: '2, 3' }),

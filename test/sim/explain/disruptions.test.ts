@@ -4,7 +4,7 @@ import { none } from '../../../sim/run/properties/findings.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 import { explain, outline } from './support.ts';
 
-it('keeps the loss of the file that a later line names, among many later faults', { tags: 'slow' }, () => {
+it('keeps the needed loss and its fault, among many later faults', { tags: 'slow' }, () => {
   const app = `const fs = require('fs');
     const sync = (path) => fs.fsyncSync(fs.openSync(path));
     if (!fs.existsSync('/data/table.mem')) {
@@ -23,7 +23,7 @@ it('keeps the loss of the file that a later line names, among many later faults'
     { atNs, kind: 'crash', member: 1, mode: 'drop' } as const,
     { atNs: atNs + 10e6, kind: 'restart', member: 1 } as const,
   ]);
-  const { explanation } = explain({ scenario, faultSchedule }, { replays: 0 });
+  const { explanation } = explain({ scenario, faultSchedule }, { hasExperiments: true });
   expect(outline(explanation).join('\n')).toMatch(/writes `rows` to \/data\/table.mem \(.*not synced/);
   expect(explanation.steps.find(({ kind }) => kind === 'fault')?.atNs).toBe(300e6);
 });

@@ -140,7 +140,10 @@ class StepChecker {
   checkContent(step: Step): string | undefined {
     if (step.kind === 'message') return this.checkMessage(step);
     if (step.kind === 'violation')
-      return step.atNs > this.explanation.violation.atNs && this.explanation.violation.atNs > 0
+      // A fault that the failure needs may follow the operation at which a check has dated it.
+      return step.atNs > this.explanation.violation.atNs &&
+        this.explanation.violation.atNs > 0 &&
+        this.explanation.steps.at(-2)?.kind !== 'fault'
         ? 'it is later than the violation'
         : undefined;
     if (step.kind !== 'fault') return this.checkLocal(step);

@@ -6,17 +6,26 @@ import { explain, outline } from './support.ts';
 /** Returns the steps about unsynced changes, for statements that start with the durable file `/data/f`. */
 function unsyncedSteps(statements: string): string[] {
   const source = `const fs = require('fs');
-    if (fs.existsSync('/data/started')) throw new Error('cannot recover');
+    const state = () => fs.readdirSync('/data').map((name) => name + fs.readFileSync('/data/' + name)).join();
+    if (fs.existsSync('/data/started')) return console.log('state', state());
     for (const name of ['f', 'started']) fs.writeFileSync('/data/' + name, 'old', { flush: true });
     const f = fs.openSync('/data/f', 'r+');
     ${statements};
+    console.log('state', state());
     setInterval(() => {}, 1000);`;
-  const scenario = scenarioOf({ 'app.cjs': source }, { durationMs: 1000, recoveryMs: 0 });
+  const scenario = scenarioOf(
+    { 'app.cjs': source },
+    {
+      durationMs: 1000,
+      recoveryMs: 0,
+      check: ({ logs }) => new Set(logs('state').map(({ text }) => text)).size === 1,
+    },
+  );
   const faultSchedule = [
     { atNs: 300e6, kind: 'crash', member: 1, mode: 'drop' },
     { atNs: 400e6, kind: 'restart', member: 1 },
   ] as const;
-  const steps = outline(explain({ scenario, faultSchedule }, { replays: 0 }).explanation);
+  const steps = outline(explain({ scenario, faultSchedule }, { hasExperiments: true }).explanation);
   return steps.filter((step) => step.includes('not synced'));
 }
 
@@ -32,10 +41,6 @@ it.each([
   [
     `fs.renameSync('/data/f', '/data/g'); fs.fsyncSync(f); fs.writeFileSync('/data/lock', '')`,
     'creates /data/lock (directory /data not synced before the crash, which undoes this)',
-  ],
-  [
-    `fs.writeFileSync('/data/g', 'new')`,
-    'writes `new` to /data/g (file not synced before the crash, which leaves no /data/g)',
   ],
   [
     `fs.writeSync(f, 'new')`,

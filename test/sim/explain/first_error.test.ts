@@ -42,12 +42,13 @@ it('shows the last error line before the line that a check cites', { tags: 'slow
 
 it('shows the lost write, the power loss and the first of several equal exits', { tags: 'slow' }, () => {
   const source = `const fs = require('fs'); setInterval(() => {}, 1000);
-    if (fs.existsSync('/index')) { console.log('index is corrupt'); process.exit(1); }
+    if (fs.existsSync('/index') && fs.statSync('/index').size === 0) { console.log('index is corrupt'); process.exit(1); }
     const files = ['/index', '/x.log', '/y.log', '/z.log'].map((path) => fs.openSync(path, 'w'));
     fs.fsyncSync(fs.openSync('/'));
     for (const file of files) fs.writeSync(file, 'data');`;
   const scenario = scenarioOf({ 'app.cjs': source }, (program) => ({
-    ...stuck,
+    ...short,
+    eventually: { works: { withinMs: 4000, holds: ({ logs }) => logs('index').length === 0 } },
     machines: { app: program('app.cjs', { mayFail: true }) },
   }));
   const faultSchedule = [
@@ -55,7 +56,7 @@ it('shows the lost write, the power loss and the first of several equal exits', 
     { atNs: 400e6, kind: 'restart', member: 1 },
     { atNs: 1900e6, kind: 'clockStep', member: 1, byNs: 1e9 },
   ] as const;
-  const { explanation } = explain({ scenario, faultSchedule }, quickly);
+  const { explanation } = explain({ scenario, faultSchedule }, { hasExperiments: true });
   expect(outline(explanation)).toContainEqual(expect.stringMatching(/^app: \d+ times: index is corrupt$/));
   expect(outline(explanation)).toContain(
     'app: writes `data` to /index (file not synced before the crash, which leaves 0 bytes in /index)',

@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { readRunFile, traceAt } from '../../../sim/files/run_files.ts';
 import { sh } from '../../e2e/package/installed.ts';
 import { project } from '../runtimes/node/project.ts';
@@ -19,6 +19,12 @@ const storedRun = 'test/sim/report/testdata/billing.seeds.json';
 const tutorial = 'docs/tutorials/test-your-service.md';
 const seedsFile = 'testdata/billing.seeds.json';
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+
+// The documents show the output that users get.
+beforeEach(() => {
+  vi.stubEnv('DETCD_EXPERIMENTS', '1');
+  return () => vi.unstubAllEnvs();
+});
 
 function expectRecorded(path: string, json: string): void {
   if (process.env['DETCD_UPDATE'] === '1') writeFileSync(join(root, path), json);

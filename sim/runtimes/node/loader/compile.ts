@@ -17,6 +17,7 @@ import { findTsconfig } from '../tsconfig.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';
 import { babelParser, parserDirectory } from '../babel_parser.ts';
+import { type ConditionHook, conditionHookName } from '../instrument_conditions.ts';
 import { EsmTransform, type ModuleRecord } from './esm_transform.ts';
 
 /** A module's text and what determines its meaning. */
@@ -30,6 +31,8 @@ export interface Source {
   readonly packageType: unknown;
   /** Whether Node has replaced its types with spaces, so that it is JavaScript whatever its name. */
   readonly isStripped?: boolean;
+  /** Set if an experiment has rewritten the conditions in `text`, which then call this. */
+  readonly conditionHook?: ConditionHook;
 }
 
 /** A module that is ready to run. */
@@ -283,5 +286,10 @@ export function syntaxError(filename: string, line: number, problem: string): Sy
 
 function toFunction(source: Source, code: string, parameters: string[], headerLength = 0): Callback {
   const options = { filename: scriptNameOf(source), columnOffset: 0 - headerLength };
-  return compileFunction(code, parameters, options) as Callback;
+  const { conditionHook } = source;
+  if (conditionHook === undefined) return compileFunction(code, parameters, options) as Callback;
+  const run = compileFunction(code, [...parameters, conditionHookName], options) as Callback;
+  return function (this: unknown, ...args) {
+    return run.call(this, ...parameters.map((_, at) => args[at]), conditionHook);
+  };
 }

@@ -6,6 +6,7 @@ import { posix } from 'node:path';
 import { type Flag, hasFlag } from '../../flags.ts';
 import { builtinOf, isBuiltin, readOnlyBuiltinOf } from '../builtins.ts';
 import { AddOnLoader } from './add_on_loader.ts';
+import { withProbedConditions } from './condition_probes.ts';
 import { coverageCollector } from './coverage_collector.ts';
 import { isWithin, type Mounts } from '../../../host/mounts.ts';
 import { reachGlobals, watchGlobals } from '../isolation.ts';
@@ -95,7 +96,8 @@ export class Loader implements CommonJsHost {
   /** Compiles a module that is about to run. */
   compile(given: Source): CompiledModule {
     const source = needsSwc(given.filename) ? this.prepareTypeScript(given) : given;
-    const compiled = compileModule(source);
+    const isProbed = this.process.spec.probe !== undefined && !this.implementsFetch(source.filename);
+    const compiled = compileModule(isProbed ? withProbedConditions(source) : source);
     const { filename, realPath } = source;
     for (const name of [filename, scriptNameOf(source)])
       this.process.scripts.set(name, { filename, realPath, sourceMap: compiled.sourceMap });

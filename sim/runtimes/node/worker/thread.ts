@@ -16,6 +16,7 @@ import { installAtomics } from '../children/atomics.ts';
 import { installChildProcesses } from '../children/child_process.ts';
 import { installWorkerThreads } from '../children/worker_threads.ts';
 import { Channel } from '../channel.ts';
+import { enterProbe, takeProbeResult } from '../loader/condition_probes.ts';
 import { coverageCollector, startCoverage } from '../loader/coverage_collector.ts';
 import { checkProgram, installModules, startProgram } from '../loader/program.ts';
 import { setTurnBreakpoint } from '../loader/program_breakpoint.ts';
@@ -87,6 +88,7 @@ function createCalls(
     detachDebugger,
     startCoverage,
     takeCoverage: (session) => coverageCollector()?.take(session) ?? [],
+    takeProbeResult,
     turn(id, clocks, event, breakpoint) {
       setTurnBreakpoint(breakpoint, clocks);
       if (event[0] === 'start') {
@@ -98,6 +100,7 @@ function createCalls(
       const process = processes.get(id) as NodeProcess;
       recordFor(process.spec.session);
       coverageCollector()?.enter(process);
+      enterProbe(process, clocks[2]);
       switchTo(process);
       if (process.nowNs !== clocks[0]) process.errors.onTimePassed();
       [process.nowNs, process.wallMs] = clocks;
@@ -184,6 +187,7 @@ function suspendTurn(channel: Channel<WorldCalls>): 'ok' | 'timed-out' {
     throw new Exit();
   }
   [process.nowNs, process.wallMs] = clocks;
+  enterProbe(process, clocks[2]);
   setTurnBreakpoint(breakpoint, clocks);
   sendHeartbeat();
   return event[1];

@@ -8,7 +8,7 @@ import type { ClusterRestore, RunSummary } from '../../../trace/run_info.ts';
 import type { BaseCluster } from './base_cluster.ts';
 import { WorkloadHistory } from '../clients/workload_history.ts';
 import { withPrefix } from '../clients/client_actor.ts';
-import { explainViolation } from '../explain/violation.ts';
+import { describeSend, explainViolation } from '../explain/violation.ts';
 import { checkClusterHistory } from './history_checks.ts';
 import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
 import { memberToQuery, queryKeys } from './query.ts';
@@ -78,8 +78,8 @@ export function createInstance(
     checkHistory: () => checkClusterHistory(cluster),
     report: () => reportProperties(cluster, recovery.result),
     // An account follows log indexes and revisions, which are ambiguous after a restore.
-    explain: (violation, lines) =>
-      cluster.restores.length === 0 ? explainViolation(cluster, violation, lines) : null,
+    explain: (...args) => (cluster.restores.length === 0 ? explainViolation(cluster, ...args) : null),
+    describeSend: (event) => describeSend(cluster, event),
     query: (text, { machine }) =>
       queryKeys(text, () => inspector.readKeysOf(memberToQuery(cluster, machine))),
     identify(violation) {

@@ -148,7 +148,7 @@ export function describeMessage({
   commit,
   entries,
   isRejection,
-}: RaftMessage): string {
+}: Omit<RaftMessage, keyof Place>): string {
   const fields = {
     MsgApp: `${entries === 0 ? 'no entries' : `entries ${index + 1} to ${index + entries}`}, commit ${commit}`,
     MsgAppResp: `${isRejection ? 'rejects' : 'has'} entry ${index}`,

@@ -182,11 +182,16 @@ export function addDiskFaults(account: Account, lane: LaneId, upTo: number, file
 const fileName = (path: string): string =>
   path.replace(/^member\//, '').replaceAll(/\b0{4,}(?=[\da-f])/g, '');
 
-/** Adds the life of the files that the violation names on a member. Returns false if it names none. */
+/**
+ * Adds the life of the files that the violation names on a member. Returns false if it names none. The file
+ * at which a member fails need not be the one that was damaged, so it shows the writes whose loss is needed.
+ */
 export function followFiles(account: Account, lane: LaneId): boolean {
   const { past } = account;
   const { trace } = past;
-  const words = new Set(past.strings.flatMap((text) => text.split(/[\s:,]+/)));
+  const lost = past.neededLosses.filter((loss) => loss.lane === lane).map(({ path }) => path);
+  const named = past.strings.flatMap((text) => text.split(/[\s:,]+/));
+  const words = new Set(named.some((word) => word.startsWith('member/')) ? [...named, ...lost] : named);
   const paths = (event: number): string[] =>
     trace.kinds[event] === Kind.rename
       ? [trace.text(event, 0), trace.text(event, 1)]
@@ -202,7 +207,7 @@ export function followFiles(account: Account, lane: LaneId): boolean {
   if (!isGone)
     addWrites(
       account,
-      writes.filter((event) => event < end),
+      writes.filter((event) => event < end && (lost.length === 0 || lost.includes(trace.text(event, 0)))),
       end,
     );
   const moves = [...renames, ...removals].sort((a, b) => a - b).slice(-2);
@@ -224,13 +229,6 @@ export function followFiles(account: Account, lane: LaneId): boolean {
     const install = past.lastOn('snapshotInstalled', lane);
     if (install >= 0) addInstall(account, install, Rank.stage);
   }
-  const [kept, lost] = [trace.arg(crash, 0), trace.arg(crash, 1)];
-  if (crash >= 0 && lost > 0)
-    account.add(
-      past.justAfter(crash),
-      Rank.stage,
-      msg('etcd-step/loses-sectors', 'its unsynced sectors: {lost} lost, {kept} kept', { lost, kept }),
-    );
   return true;
 }
 
@@ -260,7 +258,8 @@ function addWrites(account: Account, writes: readonly number[], end: number): vo
       own.slice(0, at).some((each) => trace.arg(each, 1) > trace.arg(write, 1) && isSynced(each)),
   );
   const words = past.strings.flatMap((text) => text.split(/[\s:,]+/));
-  const offset = words.includes('byte') ? Number(words[words.indexOf('byte') + 1]) : NaN;
+  const offset =
+    words.includes(path) && words.includes('byte') ? Number(words[words.indexOf('byte') + 1]) : NaN;
   const named = own.findLastIndex((write) => trace.arg(write, 1) <= offset && offset < endOf(write));
   const middle = over > 0 ? over : named >= 0 ? named : own.length - 1;
   const snapshots = past.records('site', lane).filter(({ site }) => site === 'raftBeforeWALSaveSnapshot');
@@ -353,13 +352,9 @@ function addPageWrites(
   }
 }
 
-/** A crash that comes sooner after a rename may merely have interrupted the sync of its directory. */
-const syncNsMax = 500_000_000;
-
 function addMove(account: Account, event: number, rank: Rank): void {
-  const { past } = account;
-  const { trace } = past;
-  const [lane, file] = [past.laneOf(event), fileName(trace.text(event, 0))];
+  const { trace } = account.past;
+  const file = fileName(trace.text(event, 0));
   if (trace.kinds[event] === Kind.remove)
     return account.add(event, rank, msg('etcd-step/removes', 'deletes {file}', { file }));
   if (trace.kinds[event] === Kind.truncate)
@@ -368,27 +363,8 @@ function addMove(account: Account, event: number, rank: Rank): void {
       rank,
       msg('etcd-step/truncates', 'truncates {file} to {size} bytes', { file, size: trace.arg(event, 1) }),
     );
-  const target = trace.text(event, 1);
-  const directory = target.slice(0, Math.max(0, target.lastIndexOf('/')));
-  const crash = past.all('crash', lane).find((each) => each > event);
-  const isAtRisk =
-    crash !== undefined &&
-    past.timeOf(crash) - past.timeOf(event) > syncNsMax &&
-    !past
-      .all('syncDone', lane)
-      .some((done) => past.causeOf(done) > event && done < crash && trace.text(done, 0) === directory);
-  const fields = { file, target: fileName(target) };
-  if (isAtRisk)
-    account.add(
-      event,
-      Rank.flaw,
-      msg(
-        'etcd-step/renames-unsynced',
-        'renames {file} to {target}, and does not sync the directory before the crash',
-        fields,
-      ),
-    );
-  else account.add(event, rank, msg('etcd-step/renames', 'renames {file} to {target}', fields));
+  const target = fileName(trace.text(event, 1));
+  account.add(event, rank, msg('etcd-step/renames', 'renames {file} to {target}', { file, target }));
 }
 
 // --- The last input

@@ -26,6 +26,9 @@ export interface ExplainedCluster {
   readonly history: CallHistory;
 }
 
+/** Files, each with its member. */
+export type NeededFiles = readonly { readonly lane: LaneId; readonly path: string }[];
+
 /** The results of `Past.termAt` for an entry that a log lacks, and for one that a snapshot covers. */
 export const [absent, inSnapshot] = [0, -1];
 
@@ -41,6 +44,14 @@ export interface RaftMessage extends Place {
   readonly isRejection: boolean;
 }
 
+/** Returns the contents of the Raft message of a `send` event. */
+export function raftMessageAt(trace: Trace, send: number): Omit<RaftMessage, keyof Place> {
+  const [to = 0, type = 0, term = 0, logTerm = 0, index = 0, commit = 0, entries = 0, reject] =
+    sendArguments.map((position) => trace.arg(send, position));
+  const contents = { to, term, logTerm, index, commit, entries, isRejection: reject === 1 };
+  return { type: messageTypeNames[type] as MessageTypeName, ...contents };
+}
+
 /** The run up to a violation. Upstream etcd cannot be inspected, so most of its journal is empty. */
 export class Past {
   readonly cluster: ExplainedCluster;
@@ -53,14 +64,17 @@ export class Past {
   readonly end: number;
   /** The entries that left the members' logs. The trace of upstream etcd does not record them. */
   readonly losses: readonly EntryLoss[];
+  /** The files whose loss the failure needs, if an experiment has found any. */
+  readonly neededLosses: NeededFiles;
   private readonly events = new Map<number, number[]>();
   private readonly logChanges: Map<number, number[]>;
   /** By event: the first index that a power loss or a wipe has removed. */
   private readonly diskLosses: Map<number, number>;
   private readonly logged: Map<number, readonly Entry[] | undefined>;
 
-  constructor(cluster: ExplainedCluster, violation: Violation) {
+  constructor(cluster: ExplainedCluster, violation: Violation, neededLosses: NeededFiles = []) {
     const { trace, journal, world } = cluster.clusterState;
+    this.neededLosses = neededLosses;
     this.cluster = cluster;
     this.trace = trace;
     this.journal = journal ?? new Journal(trace);
@@ -266,10 +280,7 @@ export class Past {
 
   /** Reads a `send` event. */
   messageOf(send: number): RaftMessage {
-    const [to = 0, type = 0, term = 0, logTerm = 0, index = 0, commit = 0, entries = 0, reject] =
-      sendArguments.map((position) => this.trace.arg(send, position));
-    const contents = { to, term, logTerm, index, commit, entries, isRejection: reject === 1 };
-    return { ...this.placeOf(send), type: messageTypeNames[type] as MessageTypeName, ...contents };
+    return { ...this.placeOf(send), ...raftMessageAt(this.trace, send) };
   }
 
   /** Returns the `send` events of a type of Raft message, from one member or from all. */

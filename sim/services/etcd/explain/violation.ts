@@ -17,6 +17,7 @@
  * Each step states a fact together with the values that decided it, such as the synced copies of an entry at
  * its commit. No step depends on which bug is injected. sim/explain adds the faults and draws the operations.
  */
+import { messageTypeNames } from '../../../../core/raft/message_names.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { entryName } from '../../../../core/server/apply.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
@@ -27,7 +28,7 @@ import { Kind } from '../../../trace/kinds.ts';
 import type { Property, Violation } from '../../../trace/violation.ts';
 import { isCheckedRequest } from '../checkers/history/etcd_history.ts';
 import { requestOf } from '../state/journal.ts';
-import { Account, Rank } from './account.ts';
+import { Account, describeMessage, Rank } from './account.ts';
 import { addAppend, addElection, followChanges, followEntry } from './entry.ts';
 import { followLease, leaseOf } from './lease.ts';
 import { followNeedlessTruncation, followReadBack, followTruncation } from './log.ts';
@@ -50,7 +51,7 @@ import {
   operationBars,
   touches,
 } from './operation.ts';
-import { type ExplainedCluster, Past } from './past.ts';
+import { type ExplainedCluster, type NeededFiles, Past, raftMessageAt } from './past.ts';
 import { addApply, addKeyChanges, followDivergence } from './replica.ts';
 import { followLastRound } from './no_progress.ts';
 import { explainUserProperty } from './user_property.ts';
@@ -77,6 +78,7 @@ export function explainViolation(
   cluster: ExplainedCluster,
   violation: Violation,
   lines: readonly number[],
+  neededLosses: NeededFiles = [],
 ): ServiceAccount | null {
   const { id, scope, kind } = violation;
   const { clients, clusterState } = cluster;
@@ -87,9 +89,15 @@ export function explainViolation(
   }
   const isOfClients = clients.length > 0 && scope !== 'process';
   if (!ownIds.has(id) && !isOfClients) return null;
-  const account = new Account(new Past(cluster, violation));
+  const account = new Account(new Past(cluster, violation, neededLosses));
   follow(account);
   return account.finish(firingsOf(account.past));
+}
+
+/** Describes the Raft message of a `send` event, or returns undefined for another call between members. */
+export function describeSend({ clusterState }: ExplainedCluster, send: number): string | undefined {
+  const message = raftMessageAt(clusterState.trace, send);
+  return messageTypeNames.includes(message.type) ? describeMessage(message) : undefined;
 }
 
 function follow(account: Account): void {
