@@ -69,6 +69,7 @@ import {
   runCampaign,
 } from '../../sim/pool/campaign.ts';
 import { explained } from '../../sim/report/explained_run.ts';
+import { experimentLines } from '../../sim/report/explanation_text.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
@@ -175,6 +176,7 @@ export async function runSwarm(
   if (json) printJson({ ...reportJson(collected), ...failure });
   else {
     print(formatSwarmReport(collected, styleFor(process.stdout), verbose));
+    if (failure !== undefined) for (const line of experimentLines(failure.explanation)) print(line);
     if (interrupted && !options.variant) print('  Add --resume to continue.');
     if (sharded) print('  Goals are checked across all shards: run `detcd show` on their folder.');
     if (options.lcovPath !== undefined) print(formatRow('lcov', options.lcovPath));

@@ -81,6 +81,7 @@ function describeLosses(
       path: `/${loss.path}`,
       ...(change && { change }),
       ...(sync && { sync }),
+      ...(history.wasSyncing && { wasSyncing: true }),
     };
   };
   return needed.length === 0 ? undefined : { lostCount, needed: needed.map(describe) };

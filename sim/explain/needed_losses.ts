@@ -5,7 +5,7 @@
 import { parentOf } from '../../core/ports.ts';
 import type { LaneId } from '../base/lane.ts';
 import type { Run } from '../run/run.ts';
-import { Kind } from '../trace/kinds.ts';
+import { argument, Kind } from '../trace/kinds.ts';
 import type { Loss } from '../world/disk/power_loss.ts';
 import type { Capture } from './action.ts';
 import { changeOf } from './files.ts';
@@ -83,24 +83,30 @@ function spare({ machines }: Run, spared: readonly PlacedLoss[]): void {
  * Returns the trace events of the last change that a loss has undone, and of the last completed sync of its
  * file or directory. Returns neither if a sync should have covered the change, as on a disk that lies.
  */
-export function historyOf(capture: Capture, loss: PlacedLoss): { change?: number; sync?: number } {
+export function historyOf(
+  capture: Capture,
+  loss: PlacedLoss,
+): { change?: number; sync?: number; wasSyncing?: true } {
   const { trace } = capture;
   const isContents = loss.kind === 'contents';
   let syncPath = isContents ? loss.path : parentOf(loss.path);
   let [change, sync]: (number | undefined)[] = [];
+  let wasSyncing = false;
   for (let event = loss.event - 1; event >= 0 && (change === undefined || sync === undefined); event--) {
     const found = trace.lanes[event] === loss.lane ? changeOf(capture, event) : undefined;
     // What an earlier power loss has left is durable.
     if (trace.lanes[event] === loss.lane && trace.kinds[event] === Kind.crash && change === undefined) break;
+    if (change === undefined && trace.lanes[event] === loss.lane && trace.kinds[event] === Kind.syncStart)
+      wasSyncing ||= trace.text(event, argument('syncStart', 'file')) === syncPath;
     if (found?.kind === 'sync' && found.path === syncPath) sync ??= event;
     if (found?.path !== (isContents ? syncPath : loss.path)) continue;
     const changesContents = ['write', 'writeText', 'truncate'].includes(found.kind);
     if (isContents ? changesContents : found.kind === loss.kind) change ??= event;
-    // The file had another name before a rename, and did not exist before its creation.
+    // Before a rename the file had another name, and before a removal the name was another file's.
     if (isContents && found.kind === 'rename') syncPath = found.from;
     if (isContents && found.kind === 'remove') break;
   }
   // The cause of a sync's completion is its start.
   if (change === undefined || (sync !== undefined && (trace.causes[sync] as number) > change)) return {};
-  return { change, ...(sync !== undefined && { sync }) };
+  return { change, ...(sync !== undefined && { sync }), ...(wasSyncing && { wasSyncing }) };
 }

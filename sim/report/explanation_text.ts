@@ -7,7 +7,7 @@ import { abridge } from '../explain/action.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { Explanation, MessageFate, MessageStep, Step } from '../trace/explanation.ts';
 import type { StructuredMessage } from '../base/message.ts';
-import type { Finding } from '../trace/summary/experiments_text.ts';
+import { describeExperiments, type Finding } from '../trace/summary/experiments_text.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import { hanging } from './format.ts';
 
@@ -75,6 +75,12 @@ export function findingLines(explanation: Explanation, findings: readonly Findin
       '    ',
     ),
   ]);
+}
+
+/** Formats the results of the experiments on their own, under a line that names the seed. */
+export function experimentLines(explanation: Explanation): string[] {
+  const lines = findingLines(explanation, describeExperiments(explanation));
+  return lines.length === 0 ? [] : [`  Experiments on seed ${printable(explanation.seed)}:`, ...lines];
 }
 
 function tableLines(

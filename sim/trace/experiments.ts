@@ -65,6 +65,8 @@ export interface NeededLoss {
   readonly change?: CitedStep;
   /** The last completed sync of the file, or for a name of its directory. Absent if there was none. */
   readonly sync?: CitedStep;
+  /** Set if a sync that covers the change had started, so that the program has not left one out. */
+  readonly wasSyncing?: true;
 }
 
 /** A condition whose other outcome makes the run pass. It locates the decision, and is no fix. */

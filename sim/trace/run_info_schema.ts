@@ -215,6 +215,7 @@ const neededLoss = z.object({
   path: text,
   change: citedStep.optional(),
   sync: citedStep.optional(),
+  wasSyncing: z.literal(true).optional(),
 });
 const experiments = z.object({
   window: z.object({ fault: count, opens: citedStep, closes: citedStep }).optional(),

@@ -28,7 +28,7 @@ export function describeExperiments({ experiments = {}, faults }: Explanation): 
     findings.push({ experiment: 'window', statement, steps: [window.opens, window.closes] });
   }
   for (const loss of losses?.needed ?? []) {
-    const steps = [loss.sync ?? [], loss.change ?? []].flat().sort((a, b) => a.atNs - b.atNs);
+    const steps = [loss.sync ?? [], loss.change ?? []].flat().sort((a, b) => (a.event ?? 0) - (b.event ?? 0));
     const need = describeNeed(loss, losses?.lostCount ?? 1, losses?.needed.length ?? 1);
     const statement =
       steps.length === 0
@@ -64,7 +64,8 @@ function describeNeed({ kind, path, machine }: NeededLoss, count: number, needed
       );
 }
 
-function describeHistory({ kind, sync }: NeededLoss): StructuredMessage {
+function describeHistory({ kind, sync, wasSyncing }: NeededLoss): StructuredMessage {
+  if (wasSyncing) return msg('experiment/syncing', 'The sync of this change had started, but not completed');
   if (kind === 'contents')
     return sync === undefined
       ? msg('experiment/never-synced', 'No sync of that file had completed')

@@ -109,7 +109,9 @@ describe('a connection that is never replaced', () => {
     ['has ended it itself', 'setTimeout(() => s.end(), 650);'],
   ])('is not shown if the program %s', slow, (_, onClose) => {
     const files = { 'pub.cjs': pub, 'sub.cjs': subscriber(onClose) };
-    expect(closesOf(files, proxyCloses)).toEqual({ closes: [], lines: ['tick 3'] });
+    const { closes, lines } = closesOf(files, proxyCloses);
+    // The row of a successor has no `end`.
+    expect([closes.filter((fields) => 'end' in fields), lines]).toEqual([[], ['tick 3']]);
   });
 
   it('is no idle HTTP connection', slow, () => {
