@@ -114,9 +114,9 @@ function findOtherFailures(trials: Trials, { schedule, decisive, fromNs }: Condi
 }
 
 /**
- * Sorts the branches by Ochiai's coefficient, which is highest for one that all failing samples have taken
- * and no passing one. A tie goes to the user's own code, then to a condition that passing runs evaluate too,
- * and then to the earlier branch. This only orders the trials: by itself, such a ranking misleads.
+ * Sorts the branches as Ochiai's coefficient does, which is highest for one that all failing samples have
+ * taken and no passing one. A tie goes to the user's own code, then to a condition that passing runs evaluate
+ * too, and then to the earlier branch. This only orders the trials: by itself, such a ranking misleads.
  */
 function rank(branches: ProbeResult['dated'], samples: readonly Trial[]) {
   const keyOf = ({ site, value }: Branch): string => `${value} ${site}`;
@@ -128,7 +128,7 @@ function rank(branches: ProbeResult['dated'], samples: readonly Trial[]) {
   }) as [(branch: Branch) => number, (branch: Branch) => number];
   const ranked = branches.flatMap((branch) => {
     const { path, line } = parseSiteKey(branch.site);
-    const score = failing(branch) / Math.sqrt(failing(branch) + passing(branch));
+    const score = (failing(branch) * failing(branch)) / (failing(branch) + passing(branch));
     const isFlipped = passing({ ...branch, value: !branch.value }) > 0;
     return framesOf(`    at ${path}:${line}:1`).map((frame) => ({ ...branch, ...frame, score, isFlipped }));
   });

@@ -45,7 +45,8 @@ export function runExperiments(
       : undefined;
 
   const decide = (): DecidingCondition | undefined => {
-    // If a window closes again, the wrong decision was probably made when it opened, which is before the fault.
+    // If a window closes again, the wrong decision was probably made when it opened, which is before the
+    // fault.
     const fromNs = edges?.opens.step.atNs ?? fault.atNs;
     const dated = fromNs === fault.atNs ? profile : profileOf(trials, fromNs);
     const decisive = passing

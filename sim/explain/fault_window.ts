@@ -53,11 +53,16 @@ export interface WindowSearch {
 }
 
 const instantKinds = ['crash', 'kill', 'stop', 'tcpReset', 'tcpClose', 'tcpBlackhole', 'tcpForget'];
-/** The factor by which the distance grows. A larger one would jump into the next window of a periodic program. */
+/**
+ * The factor by which the distance grows. A larger one would jump into the next window of a periodic program.
+ */
 const growth = 1.5;
 /** The edges of a wider window say little. */
 const stopsMax = 100;
-/** The controls repeat each edge in a full run, and delay the restart by this much. Edges that move then are due to chance. */
+/**
+ * The controls repeat each edge in a full run, and delay the restart by this much. Edges that move then are
+ * due to chance.
+ */
 const restartDelayNs = 3 * nsPerMs;
 
 /** Whether a fault does its harm at one instant. The window of any other would depend on its length. */
@@ -102,14 +107,15 @@ export function findWindow(trials: Trials, search: WindowSearch): WindowEdges | 
     const steps = stepsAt(actions, fault.lanes, from.instantNs);
     return steps.filter(({ order }) => order > from.order && order < to.order);
   });
-  // No trial has separated the steps between two slots, so those that are nearest to the window stand for all.
+  // No trial has separated the steps between two slots, so those that are nearest to the window stand for
+  // all.
   const [opens, closes] = [opening.at(-1), closing[0]];
   return opens && closes && { opens, closes };
 }
 
 /**
- * Returns the slots that lead away from `start`: the far end of each instant with a boundary. The built-in etcd
- * reports few boundaries, so there every instant counts.
+ * Returns the slots that lead away from `start`: the far end of each instant with a boundary. The built-in
+ * etcd reports few boundaries, so there every instant counts.
  */
 function stopsFrom(slots: readonly Slot[], start: number, direction: number): number[] {
   const withBoundary = new Set(slots.filter(({ trigger }) => trigger).map(({ instantNs }) => instantNs));
@@ -122,7 +128,9 @@ function stopsFrom(slots: readonly Slot[], start: number, direction: number): nu
   return stops;
 }
 
-/** Returns the first edge from `start` along the `stops`, or undefined if the run fails at all that it tries. */
+/**
+ * Returns the first edge from `start` along the `stops`, or undefined if the run fails at all that it tries.
+ */
 function findEdge(
   start: number,
   stops: readonly number[],

@@ -1,6 +1,7 @@
 /**
  * Finds the unsynced files and names whose loss a failure needs. Trials spare more and more of them from the
- * power losses, for as long as the run still fails. The control is that sparing all of them avoids the violation.
+ * power losses, for as long as the run still fails. The control is that sparing all of them avoids the
+ * violation.
  */
 import { parentOf } from '../../core/ports.ts';
 import type { LaneId } from '../base/lane.ts';

@@ -501,7 +501,7 @@ function endOfViolation(failure: Failure, cited: readonly Action[]): ViolationEn
   // A response that arrives after its call has failed is no evidence: the caller never saw it.
   const arrivals = cited
     .filter((each) => each.kind === 'message')
-    .filter(({ failure }) => failure === undefined)
+    .filter((call) => call.failure === undefined)
     .map(({ response }) => response?.arrival)
     .filter((arrival) => arrival !== undefined);
   const atNs = Math.max(...[violation, lateFault, ...actions, ...arrivals].flat().map((each) => each.atNs));

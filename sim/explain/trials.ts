@@ -28,7 +28,10 @@ export interface TrialOptions extends Pick<RunRequest, 'capture'> {
   readonly forced?: Branch;
   /** Whether it goes on after a violation, so that it has a trace (default false). */
   readonly isWhole?: boolean;
-  /** Whether it gives up early on a recovery that never comes. Confirm what such a trial shows (default false). */
+  /**
+   * Whether it gives up early on a recovery that never comes. Confirm what such a trial shows (default
+   * false).
+   */
   readonly isDraft?: boolean;
 }
 

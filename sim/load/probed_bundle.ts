@@ -1,5 +1,4 @@
 /** Rewrites the bundle of a scenario's callback programs for an experiment on their conditions. */
-import { readFileSync } from 'node:fs';
 import { createRequire, SourceMap, type SourceMapPayload } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { currentLoop } from '../runtimes/callback/event_loop.ts';
@@ -18,9 +17,8 @@ const conditionHook: ConditionHook = (site, value) => {
   return world?.conditionProbe?.evaluate(site, Boolean(value), world.scheduler.nowNs) ?? value;
 };
 
-/** Writes and loads a copy of a bundle whose conditions report to the run's probe. Returns its path. */
-export function writeProbedBundle(bundle: string): string {
-  const text = readFileSync(bundle, 'utf8');
+/** Writes and loads a copy of a bundle's `text` whose conditions report to the probe. Returns its path. */
+export function writeProbedBundle(bundle: string, text: string): string {
   const mapAt = text.lastIndexOf(mapPrefix);
   const json = Buffer.from(text.slice(mapAt + mapPrefix.length), 'base64').toString();
   const payload = JSON.parse(json) as SourceMapPayload;

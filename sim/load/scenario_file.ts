@@ -158,7 +158,9 @@ function programsOf(address: string, path: string, { default: evaluate }: Bundle
 }
 
 function probedMachines(address: string, bundle: string): ProgramBundle['reloadMachines'] {
-  const path = withLoadErrors(splitParameters(address).file, () => writeProbedBundle(bundle));
+  const path = withLoadErrors(splitParameters(address).file, () =>
+    writeProbedBundle(bundle, readFileSync(bundle, 'utf8')),
+  );
   return requirePrograms(address, path).reloadMachines;
 }
 

@@ -30,7 +30,9 @@ const unitsFor = {
   confirmingFaults: 4,
   /** The search for a passing run, and the run without faults. The unit is the shown run. */
   explaining: 4,
-  /** The experiments of sim/explain/experiments.ts. Each usually ends, or does not apply, well before that. */
+  /**
+   * The experiments of sim/explain/experiments.ts. Each usually ends, or does not apply, well before that.
+   */
   narrowingLosses: 12,
   movingFault: 32,
   forcing: 28,

@@ -92,7 +92,6 @@ it('finds the window of a kill inside etcd, beyond which the moved fault passes'
     { hasExperiments: true },
   );
   const { opens, closes } = explanation.experiments?.window ?? expect.fail();
-  console.log(opens, closes);
   expect([opens.atNs - 1, opens.atNs + 1, closes.atNs - 1, closes.atNs + 1].map(passes)).toEqual([
     true,
     false,

@@ -3,14 +3,12 @@ import assert from 'node:assert/strict';
 import { expect, it } from 'vitest';
 import { formatSummary } from '../../../sim/report/summary_text.ts';
 import { none } from '../../../sim/run/properties/findings.ts';
-import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
 import type { Client } from '../../../sim/run/workload/clients.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 import { explain, outline } from './support.ts';
 
 const quickly = { replays: 0 };
 const short = { durationMs: 2000, recoveryMs: 0 };
-const stuck: Scenario = { ...short, eventually: { works: { withinMs: 4000, holds: () => false } } };
 
 /** Logs an error that passes at 0.2 s, works until 0.5 s, and runs `later` every 0.1 s from then on. */
 const worker = (later: string) => ({

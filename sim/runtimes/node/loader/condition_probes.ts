@@ -1,4 +1,6 @@
-/** The worker thread's side of an experiment on conditions. It has one probe for each run that asks for it. */
+/**
+ * The worker thread's side of an experiment on conditions. It has one probe for each run that asks for it.
+ */
 import { BoundedMap } from '../../../base/bounded_map.ts';
 import { cachedOnDisk, ownCodeHash } from '../../../host/disk_cache.ts';
 import { cacheEntriesMax } from '../../../host/inputs.ts';
