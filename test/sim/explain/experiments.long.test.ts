@@ -68,7 +68,7 @@ it('tells a sync that was under way from one that is missing', () => {
 it('finds the window of a kill inside etcd, beyond which the moved fault passes', () => {
   const given = defineScenario({
     machines: { etcd: etcd({ members: 1 }) },
-    durationMs: 4000,
+    durationMs: 20_000,
     clients: 1,
     *workload(client) {
       yield* client.sleep(500);
@@ -79,10 +79,7 @@ it('finds the window of a kill inside etcd, beyond which the moved fault passes'
       history({ kind: 'put' }).some(({ status }) => status === 'ok') || !('k' in services.etcd.keys()),
   });
   const scenario = loader.loadObject(given, import.meta.filename);
-  const killAt = (atNs: number): ScheduledFault[] => [
-    { atNs, kind: 'kill', member: 1 },
-    { atNs: atNs + 500e6, kind: 'restart', member: 1 },
-  ];
+  const killAt = (atNs: number): ScheduledFault[] => [{ atNs, kind: 'kill', member: 1 }];
   const passes = (atNs: number): boolean =>
     runScenario({ scenario, seed: '1', faultSchedule: killAt(atNs) }).info.verdict.passed;
   const { trace } = runScenario({ scenario, seed: '1', faultSchedule: [] });
