@@ -1,6 +1,6 @@
 /**
- * The `globalThis` and `process` of one boot of a callback program. Each reads through to the real object, and
- * keeps what the program stores. So that state ends with the process, and no other machine sees it.
+ * The `globalThis` and `process` of one boot of a callback program. Each reads through to the real object,
+ * and keeps what the program stores. So that state ends with the process, and no other machine sees it.
  *
  * The scenario's file was also evaluated outside any process, with the real objects. A boot does not see what
  * it stored there, or `globalThis.store ??= new Map()` would survive a crash.

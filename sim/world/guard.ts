@@ -46,7 +46,7 @@ export interface ProcessGlobals {
   readonly Promise: PromiseConstructor;
   /** By the name of the function that they replace, such as `setTimeout` or `Math.random`. */
   readonly functions: Readonly<Record<string, (...args: never[]) => unknown>>;
-  /** What else the process has changed. `swap` puts it in place, and the next call takes it back. */
+  /** Its other changes to shared objects. `swap` puts them in place, and the next call takes them back. */
   readonly properties: { swap(): void };
   /** Called if the process's code starts work on the real event loop. It must not throw. */
   onRealWork(...args: Parameters<RealWorkListener>): void;

@@ -1,4 +1,6 @@
-/** The properties that one process has on objects which the whole thread shares, such as the global object. */
+/**
+ * The properties that one process has on objects which the whole thread shares, such as the global object.
+ */
 
 interface Replaced {
   readonly holder: object;
