@@ -165,14 +165,14 @@ export class Member implements PortHandler<EtcdTraffic> {
 
   /**
    * Whether this member has joined the cluster. An initial member has joined once it has booted. A member
-   * added later must first receive the cluster version or its own member record from the leader. etcd's gRPC
-   * server accepts no connections before that (embed: ReadyNotify), so clients use other members.
+   * added later must first apply its own addition, which tells it whether it is a learner. etcd's gRPC server
+   * accepts no connections before that (embed: ReadyNotify), so clients use other members.
    */
   get hasJoined(): boolean {
     const membership = this.running?.state.membership;
     if (membership === undefined) return false;
     const { id, joins } = this.config;
-    return !joins || membership.version !== null || membership.get(id) !== undefined;
+    return !joins || membership.get(id) !== undefined || membership.isRemoved(id);
   }
 
   /** True while a graceful stop is in progress. */

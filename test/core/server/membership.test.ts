@@ -192,6 +192,22 @@ describe('learners', () => {
     expect(response).toMatchObject({ member_list: { members: [{}, {}, {}, { ID: 4n, isLearner: false }] } });
   });
 
+  it('a member has not joined until it has applied its own addition', () => {
+    const { cluster, leader } = settled();
+    cluster.call(leader, addMember(4, true));
+    const addedAt = leader.member.appliedIndex;
+    const learner = cluster.join(4);
+    const deliver = cluster.deliver.bind(cluster);
+    cluster.deliver = (to, message) =>
+      deliver(to, to === learner ? { ...message, commit: Math.min(message.commit, addedAt - 1) } : message);
+    cluster.run(2000);
+    expect(learner.member.state?.membership.version).toBeTypeOf('string');
+    expect(learner.member.hasJoined).toBe(false);
+    cluster.deliver = deliver;
+    cluster.run(1000);
+    expect(learner.member.hasJoined).toBe(true);
+  });
+
   it('a learner serves only serializable reads and status', () => {
     const { cluster, leader } = settled();
     cluster.call(leader, addMember(4, true));
