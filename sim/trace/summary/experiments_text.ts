@@ -69,10 +69,10 @@ function describeHistory({ kind, sync, wasSyncing }: NeededLoss): StructuredMess
   if (kind === 'contents')
     return sync === undefined
       ? msg('experiment/never-synced', 'No sync of that file had completed')
-      : msg('experiment/write-unsynced', 'Its last sync does not cover its last write');
+      : msg('experiment/write-unsynced', 'Its last sync began before its last write');
   return sync === undefined
     ? msg('experiment/directory-never-synced', 'No sync of its directory had completed')
-    : msg('experiment/name-unsynced', 'The last sync of its directory does not cover that');
+    : msg('experiment/name-unsynced', 'The last sync of its directory began before that');
 }
 
 function describeCondition(condition: DecidingCondition): StructuredMessage {
