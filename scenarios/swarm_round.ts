@@ -3,9 +3,7 @@ import { swarmWeights } from './swarm_weights.ts';
 
 const [alone, three] = ['whole-api-alone', 'whole-api'];
 
-/**
- * Each of these stresses another part of the server, with failpoints and preemptions that `whole-api` lacks.
- */
+/** Each of these stresses another part of the server, with triggered faults that `whole-api` lacks. */
 const deepest = [
   'snapshot-storm',
   'cleaning-up',

@@ -7,6 +7,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { subjects } from '../listing/subjects.ts';
 import { checkSpaceAlarm, noSpace } from '../workloads/space.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { sometimesInTxn } from '../workloads/related_requests.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
 
 const prefix = 'big/';
@@ -22,7 +23,8 @@ function* fill(client: WorkloadClient): Script {
   for (let count = 1; !client.over; count++) {
     yield* client.sleep(random.between(10, 60));
     const key = bytes(`${prefix}c${client.number}.${random.below(20)}`);
-    const put = yield* etcd.put(key, bytes(`${client.number}.${count}.${'x'.repeat(4000)}`));
+    const value = bytes(`${client.number}.${count}.${'x'.repeat(4000)}`);
+    const put = yield* etcd.call(sometimesInTxn(random, { kind: 'put', put: { key, value } }));
     if (put.status === 'ok') {
       if (refused) client.log('room', {});
       refused = false;
@@ -31,6 +33,7 @@ function* fill(client: WorkloadClient): Script {
     if (put.message !== noSpace) continue;
     refused = true;
     client.log('full', {});
+    if (random.chance(1, 4)) yield* etcd.leaseGrant(1);
     // Reads and deletes still work when the database is full.
     const got = yield* etcd.get(key);
     const deleted = yield* etcd.delete(key);

@@ -6,6 +6,8 @@ import { anyCallsAsAdmin } from '../workloads/admin_calls.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
 import { atEnd } from '../workloads/goals.ts';
 
+const [snapshotCount, catchUpEntries] = [20, 5];
+
 /** Adds the spare as a learner, promotes it through any member, or removes it again. */
 function* changeMembers(nemesis: EtcdNemesis, spare: number | undefined): Script {
   const { random } = nemesis;
@@ -19,10 +21,19 @@ function* changeMembers(nemesis: EtcdNemesis, spare: number | undefined): Script
 /** Waits briefly until a power loss could tear a write to the WAL or to the database. */
 function* untilSync(nemesis: EtcdNemesis, machine: number): Script {
   const target = nemesis.random.pick(['wal', 'wal', 'db']);
-  yield* nemesis.untilBoundary({ machine, kind: 'sync', target }, 300);
+  // Most records fit into one sector of 512 bytes, which is written whole or not at all.
+  const where = (): boolean => nemesis.disk(machine).syncingBytes > 1024;
+  yield* nemesis.untilBoundary({ machine, kind: 'sync', target, where }, 600);
 }
 
-/** Makes a member load its state from its disk or from a snapshot. It may then become the leader. */
+/** Only a leader uses some of the state that a member has loaded, such as its leases. */
+function* promoteSometimes(nemesis: EtcdNemesis, member: number): Script {
+  yield* nemesis.untilCaughtUp(member, 1000);
+  const leader = nemesis.leader();
+  if (leader !== 0 && nemesis.random.chance(1, 2)) nemesis.sendAdmin('moveLeader', member, leader);
+}
+
+/** Makes a member load its state from its disk or from a snapshot. */
 function* reload(nemesis: EtcdNemesis): Script {
   const { random } = nemesis;
   const member = random.pick(nemesis.members);
@@ -30,11 +41,9 @@ function* reload(nemesis: EtcdNemesis): Script {
   if (random.chance(1, 3)) yield* nemesis.restartGracefully(member, downMs);
   else {
     yield* untilSync(nemesis, member);
-    yield* nemesis.bounce(member, downMs, random.pick(['tear', 'random']));
+    yield* nemesis.bounce(member, downMs, random.pick(['tear', 'tear', 'random']));
   }
-  yield* nemesis.untilCaughtUp(member, 1000);
-  const leader = nemesis.leader();
-  if (leader !== 0 && random.chance(1, 2)) nemesis.sendAdmin('moveLeader', member, leader);
+  yield* promoteSometimes(nemesis, member);
 }
 
 /** Makes a follower install a snapshot while its clients stay connected. */
@@ -42,10 +51,16 @@ function* fallBehind(nemesis: EtcdNemesis): Script {
   const [member] = nemesis.some(1, nemesis.followers());
   if (member === undefined) return yield* reload(nemesis);
   nemesis.partition([member], nemesis.peers(member));
-  yield* nemesis.sleepBetween(500, 900);
+  yield* nemesis.sleepBetween(400, 900);
+  const leader = nemesis.leader();
+  const lackingEntries =
+    snapshotCount + catchUpEntries - nemesis.commitIndex(leader) + nemesis.commitIndex(member);
+  if (leader !== 0 && lackingEntries > 0) nemesis.flood(leader, Math.min(lackingEntries, 100));
+  yield* nemesis.sleep(50);
   // Otherwise TCP would deliver the missing entries after all.
   nemesis.resetConnections([member], nemesis.peers(member));
   nemesis.heal();
+  yield* promoteSometimes(nemesis, member);
 }
 
 /** Leaves only what is on the disks. */
@@ -70,6 +85,7 @@ const steps: readonly (typeof changeMembers)[] = [
   reload,
   fallBehind,
   fallBehind,
+  fallBehind,
   losePower,
   changeMembers,
   changeMembers,
@@ -84,8 +100,10 @@ export const wholeApi: EtcdScenario = {
     etcd: etcd({
       members: 3,
       spares: 1,
-      snapshotCount: 20,
-      catchUpEntries: 5,
+      snapshotCount,
+      catchUpEntries,
+      // Otherwise a leader would send only one snapshot in a run.
+      releaseDelayAfterSnapshotMs: 0,
       // A short run then has several WAL segments, compaction batches, fragments and progress notifications.
       walSegmentBytes: 10_000,
       compactionBatchLimit: 10,
@@ -96,8 +114,8 @@ export const wholeApi: EtcdScenario = {
       watchChannelSlots: 1,
       // With the strict check, no member could be added within 5 s of a start.
       strictReconfiguration: false,
-      // They leave little time in which requests succeed.
-      triggeredFaults: false,
+      // The others leave little time in which requests succeed.
+      triggeredFaults: 'failpoints',
       // It is about no single request or fault.
       needs: [],
     }),
@@ -112,10 +130,12 @@ export const wholeApi: EtcdScenario = {
       random,
       spares: [spare],
     } = nemesis;
+    // This member learns of the first users, and perhaps that auth is on, only from a snapshot.
+    if (nemesis.members.length > 2 && random.chance(1, 3)) yield* fallBehind(nemesis);
     // The first steps come after a calm stretch each, so that there is new state to lose.
-    for (let left = random.pick([1, 3, Infinity]); left > 0; left--) {
+    for (let left = random.pick([2, 4, Infinity]); left > 0; left--) {
       yield* nemesis.untilLeader();
-      yield* nemesis.sleepBetween(600, 1600);
+      yield* nemesis.sleepBetween(400, 1400);
       if (random.chance(1, 3)) yield* downloadSnapshot(nemesis);
       yield* random.pick(steps)(nemesis, spare);
     }

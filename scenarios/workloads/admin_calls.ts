@@ -3,11 +3,13 @@
  * and edge values.
  *
  * A run on upstream etcd has time for only a few hundred requests, and independent draws would mostly be
- * rejected. So a client sends bursts to one service, names what it knows to exist, and reads what it changed.
+ * rejected. So a client sends bursts to one service, names what it knows to exist, and follows a request with
+ * its natural next one. When a member that it has lost is back, it reads all of that member's state.
  */
 import { errors, grpcCodes } from '../../core/api/errors.ts';
 import {
   type ClientRequest,
+  isRequestOp,
   type RequestBodies,
   type RequestKind,
   type SuccessResponse,
@@ -19,10 +21,12 @@ import type { Outcome } from '../../core/client/api.ts';
 import { reactionTo } from '../../core/client/calls.ts';
 import { bytes, endOfKeys } from '../../core/client/keys.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
+import { changesStore, isLogged } from '../../sim/services/etcd/checkers/api/exchanges.ts';
 import { listedMembers } from '../../sim/services/etcd/checkers/api/members.ts';
 import type { AnyRequestOptions } from '../../sim/services/etcd/workload/any_request.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { focusOf, localReadTxn, nextKinds, sometimesInTxn, surveyRequests } from './related_requests.ts';
 import { AnyCalls, type Mix, someRange } from './any_calls.ts';
 import { disarmAlarms } from './space.ts';
 import { trafficDefaults } from './traffic.ts';
@@ -54,24 +58,12 @@ const maintenance: Mix = { alarm: 2, status: 2, hash: 1, hash_kv: 2, defragment:
 const adminMixes = [auth, auth, members, maintenance];
 const userMixes = [...[kv, watches, leases].flatMap((mix) => [mix, mix, mix, mix]), ...adminMixes.slice(1)];
 const burstMean = 12;
+/** Timeouts that end while a member works on a request. */
+const cancelsAfterMs = [1, 2, 5, 20];
+/** Only a member that is stalled or partitioned takes this long. */
+const stalledMs = 60;
 /** The lease ids that a member chooses contain the time, so they are far larger than those of clients. */
 const memberChosenIdMin = 1n << 32n;
-
-/** The requests that show the effect of a request. One of them follows it half of the time. */
-const followUps: Partial<Record<RequestKind, readonly RequestKind[]>> = {
-  compact: ['range', 'hash_kv'],
-  lease_grant: ['put'],
-  lease_revoke: ['range', 'lease_leases'],
-  role_revoke_permission: ['role_get'],
-  role_delete: ['user_get'],
-  user_revoke_role: ['user_get'],
-  user_change_password: ['authenticate'],
-  member_add: ['member_list'],
-  member_update: ['member_list'],
-  member_remove: ['member_list'],
-  alarm: ['put', 'txn', 'lease_grant', 'status'],
-  defragment: ['range', 'hash_kv'],
-};
 
 /** Each burst favours one of these groups, because some options matter only together. */
 const fieldGroups = [
@@ -107,6 +99,13 @@ const compactionRounds = 30;
 export const anyCallsAsAdmin: Workload = (client) =>
   new AdminCalls(client, { ...trafficDefaults, pauseMeanMs: 25 }).run();
 
+/** Whether the member did not respond, or cannot serve. */
+function isLost(outcome: Outcome<unknown>): boolean {
+  if (outcome.status === 'ok') return false;
+  const code = outcome.error?.code ?? grpcCodes.UNAVAILABLE;
+  return code === grpcCodes.UNAVAILABLE || code === grpcCodes.DEADLINE_EXCEEDED;
+}
+
 class AdminCalls extends AnyCalls {
   private readonly isAdmin = this.client.number === 1;
   /** Edge values crash old releases, which ends a run. So most runs have none. */
@@ -119,6 +118,14 @@ class AdminCalls extends AnyCalls {
   private liveLeases: readonly LeaseId[] = [];
   private readonly grants: RequestBodies['role_grant_permission'][] = [];
   private member = 1;
+  /** The machines that the last listing shows to be running. */
+  private machines = this.client.members;
+  /** The last member that did not respond, or 0 once its state has been read again. */
+  private lostMember = 0;
+  /** The values that the previous request named, while its follow-up is drawn. */
+  private focus: AnyRequestOptions = {};
+  /** In some runs, an alarm lasts long enough to meet a restart or a snapshot. */
+  private readonly disarmsOneIn = this.random.pick([1, 1, 4]);
 
   override *run(): Script {
     const { client, random } = this;
@@ -166,32 +173,97 @@ class AdminCalls extends AnyCalls {
     this.burstLeft = random.below(2 * burstMean);
     this.commonFields = random.pick(fieldGroups);
     this.mix = random.pick(this.isAdmin ? adminMixes : userMixes);
-    if (this.isAdmin) yield* this.disarm();
-    else if (this.mix === watches && random.chance(1, 2)) yield* this.probeProgress();
+    if (this.lostMember !== 0) yield* this.survey();
+    else if (random.chance(2, 3)) this.switchMember();
+    if (this.isAdmin) {
+      if (client.over || random.chance(1, this.disarmsOneIn)) yield* this.disarm();
+    } else if (this.mix === watches && random.chance(1, 2)) yield* this.probeProgress();
     else if (!client.over && random.chance(1, 6)) yield* this.compactAtDelete();
   }
 
-  protected override *sendRequest(kind: RequestKind): Script {
+  protected override *sendRequest(kind: RequestKind, isFollowUp = false): Script {
     // The administrator may have finished, and could not undo these.
     if (this.client.over && (kind === 'alarm' || kind === 'auth_enable')) return;
-    yield* super.sendRequest(kind);
+    yield* super.sendRequest(kind, isFollowUp);
+  }
+
+  /** Returns a timeout that is shorter than the client's, for half of the reads and a few writes. */
+  private drawTimeoutMs(request: ClientRequest): number | undefined {
+    const { random } = this;
+    if (this.client.over) return undefined;
+    // A write with an unknown outcome weakens the checks.
+    if (isLogged(request))
+      return changesStore(request) && random.chance(1, 40) ? random.pick(cancelsAfterMs) : undefined;
+    // These change the cluster too, although the member that receives them writes no entry.
+    if (request.kind === 'move_leader' || request.kind === 'member_promote') return undefined;
+    return random.chance(1, 2) ? undefined : random.chance(1, 6) ? random.pick(cancelsAfterMs) : stalledMs;
+  }
+
+  /** Leaves a stalled member with reads that are cancelled. They go on when its lock is released. */
+  private *cancelReads(member: number): Script {
+    const { random } = this;
+    const others = random.shuffle(
+      surveyRequests(this.compacted, this.liveLeases).filter((each) => !isLogged(each)),
+    );
+    for (const request of [localReadTxn, ...others.slice(0, 2)])
+      yield* this.etcd.call(request, { endpoint: nodeId(member), timeoutMs: random.pick(cancelsAfterMs) });
+  }
+
+  private switchMember(): void {
+    // Now and then, that is a machine on which no member runs.
+    this.member = this.random.between(1, this.random.chance(1, 8) ? this.client.members + 1 : this.machines);
+  }
+
+  /** Often sends a natural next request about the same thing at once, perhaps to another member. */
+  protected override *followUp(request: ClientRequest, response: SuccessResponse): Script {
+    const { random } = this;
+    const kinds = nextKinds[request.kind];
+    if (kinds === undefined || random.chance(1, isRequestOp(request) ? 2 : 3)) return;
+    if (random.chance(1, 4)) this.switchMember();
+    this.focus = focusOf(request, response);
+    yield* this.sendRequest(random.pick(kinds), true);
+    this.focus = {};
+  }
+
+  /**
+   * Reads the state of the lost member if it is back, and stays with it for the next burst. It has probably
+   * loaded that state from its disk or from a snapshot, and its next start would hide a wrong one.
+   */
+  private *survey(): Script {
+    const { lostMember: member, random } = this;
+    if (isLost(yield* this.probe(member))) {
+      if (member > this.machines) this.lostMember = 0;
+      return;
+    }
+    [this.member, this.lostMember] = [member, 0];
+    // Most clients lose a member at the same time.
+    if (this.isAdmin || random.chance(1, 3))
+      for (const request of surveyRequests(this.compacted, this.liveLeases))
+        if (this.lostMember === 0) yield* this.send(request);
+  }
+
+  /** Sends a read that needs a quorum, and gives up soon. */
+  private probe(member: number): Script<Outcome<unknown>> {
+    return this.etcd.get(root, { endpoint: nodeId(member), timeoutMs: this.client.roundMs / 10 });
   }
 
   /** Random requests would hardly ever get as far as users with permissions. */
   private *addUsers(): Script {
-    const { etcd, client, random } = this;
-    while ((yield* etcd.get(root)).status !== 'ok' && !client.over) yield* client.sleep(100);
+    const { client, random } = this;
+    while ((yield* this.probe(this.member)).status !== 'ok' && !client.over) {
+      this.switchMember();
+      yield* client.sleep(20);
+    }
     for (const [at, name] of users.entries()) {
       const role = at === 0 ? root : bytes(`r${at}`);
-      yield* etcd.call({ kind: 'user_add', user_add: { name, password } });
-      yield* etcd.call({ kind: 'role_add', role_add: { name: role } });
-      yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: name, role } });
+      yield* this.send({ kind: 'user_add', user_add: { name, password } });
+      yield* this.send({ kind: 'role_add', role_add: { name: role } });
+      yield* this.send({ kind: 'user_grant_role', user_grant_role: { user: name, role } });
       for (const permType of at === 0
         ? []
         : (['READWRITE', random.pick(['READ', 'WRITE'] as const)] as const)) {
         const grant = { name: role, perm: { permType, ...someRange(random) } };
-        yield* etcd.call({ kind: 'role_grant_permission', role_grant_permission: grant });
-        this.grants.push(grant);
+        yield* this.send({ kind: 'role_grant_permission', role_grant_permission: grant });
       }
     }
   }
@@ -247,12 +319,13 @@ class AdminCalls extends AnyCalls {
       commonFields: liveLeases.length > 0 ? commonFields : commonFields.filter((name) => name !== 'lease'),
       hostilePercent,
       sizeMax: 200,
+      ...this.focus,
     };
   }
 
   /** Long values span several sectors of the WAL, so that a power loss can tear them. */
   protected override value(): string {
-    return super.value().padEnd(this.random.chance(1, 8) ? 1200 : 0, '.');
+    return super.value().padEnd(this.random.chance(1, 5) ? 1200 : 0, '.');
   }
 
   /** Some leases must outlast restarts and the run, and others must expire within it. */
@@ -260,21 +333,25 @@ class AdminCalls extends AnyCalls {
     return this.random.chance(1, 2) ? drawn : this.random.between(1, 3);
   }
 
-  protected override *call(drawn: ClientRequest): Script<Outcome> {
-    const { client, etcd, random } = this;
-    // The spare is seldom running.
-    if (random.chance(1, 6)) this.member = random.between(1, client.members + Number(random.chance(1, 4)));
-    const request = this.recoverable(drawn);
-    const outcome = yield* etcd.call(request, { endpoint: nodeId(this.member) });
+  protected override call(drawn: ClientRequest): Script<Outcome> {
+    return this.send(sometimesInTxn(this.random, this.recoverable(drawn)));
+  }
+
+  private *send(request: ClientRequest): Script<Outcome> {
+    const { etcd, random } = this;
+    const { member } = this;
+    const timeoutMs = this.drawTimeoutMs(request);
+    const outcome = yield* etcd.call(request, { endpoint: nodeId(member), ...(timeoutMs && { timeoutMs }) });
     if (outcome.status === 'ok') {
       this.remember(request, outcome.response);
-      const next = followUps[request.kind];
-      if (next !== undefined && random.chance(1, 2)) yield* this.sendRequest(random.pick(next));
       return outcome;
     }
     const { error } = outcome;
-    if (error === null || error.code === grpcCodes.UNAVAILABLE)
-      this.member = random.between(1, client.members);
+    if (isLost(outcome) && timeoutMs === stalledMs) yield* this.cancelReads(member);
+    if (isLost(outcome) && (timeoutMs ?? stalledMs) === stalledMs) {
+      this.lostMember = member;
+      this.switchMember();
+    }
     if (error?.message === errors.leaseNotFound.message) this.liveLeases = this.liveLeases.slice(1);
     const isLockedOut = reactionTo(request, error ?? errors.timeout) === 'signIn';
     if (isLockedOut || (error?.message === errors.permissionDenied.message && random.chance(1, 8))) {
@@ -299,6 +376,8 @@ class AdminCalls extends AnyCalls {
     const absent = listedMembers(response)?.filter(({ peerURLs }) =>
       peerURLs.every((url) => absentUrl.test(url)),
     );
+    const spare = listedMembers(response)?.some(({ name }) => name === `n${this.client.members + 1}`);
+    if (spare !== undefined) this.machines = this.client.members + Number(spare);
     this.absent = absent?.map(({ ID }) => ID) ?? this.absent;
   }
 

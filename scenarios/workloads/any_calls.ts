@@ -13,7 +13,13 @@
  * keys. The general history checkers (sim/checkers) verify the responses.
  */
 import type { RequestOp } from '../../core/api/kv.ts';
-import { type ClientRequest, isAuthRequest, type RequestKind, requestKinds } from '../../core/api/rpcs.ts';
+import {
+  type ClientRequest,
+  isAuthRequest,
+  type RequestKind,
+  requestKinds,
+  type SuccessResponse,
+} from '../../core/api/rpcs.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
 import type { Outcome, WatchHandle } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
@@ -141,15 +147,17 @@ export class AnyCalls extends Traffic {
     return { revision, compacted, values, leases };
   }
 
-  protected *sendRequest(kind: RequestKind): Script {
+  /** A follow-up goes out at once, and names the lease that `options` has. */
+  protected *sendRequest(kind: RequestKind, isFollowUp = false): Script {
     const { etcd } = this;
     // Keep only the two most recent values for requests to draw from, so that some writes repeat a value and
     // differ only in their revisions.
     this.values.splice(0, 1, this.values[1] ?? bytes(''), bytes(this.value()));
     this.values.length = 2;
-    const drawn = this.withLease(anyClientRequest(this.random, { kinds: [kind], ...this.options() }));
+    const plain = anyClientRequest(this.random, { kinds: [kind], ...this.options() });
+    const drawn = isFollowUp && kind !== 'lease_grant' ? plain : this.withLease(plain);
     const request = this.mix === manyReads ? this.onlyReading(drawn) : drawn;
-    if (kind === 'lease_keep_alive') yield* this.untilLate();
+    if (kind === 'lease_keep_alive' && !isFollowUp) yield* this.untilLate();
     const callNs = yield* etcd.now();
     const outcome = yield* this.call(request);
     if (outcome.status !== 'ok') return;
@@ -160,7 +168,11 @@ export class AnyCalls extends Traffic {
       const { ID: id, TTL } = response.lease_grant;
       this.lease = { id, endNs: callNs + TTL * nsPerSecond };
     }
+    yield* this.followUp(request, response);
   }
+
+  /** Called after each request that has succeeded. */
+  protected *followUp(_request: ClientRequest, _response: SuccessResponse): Script {}
 
   protected call(request: ClientRequest): Script<Outcome> {
     return this.etcd.call(request);

@@ -447,6 +447,11 @@ export interface DiskView {
    * @internal
    */
   readonly faultsHit: number;
+  /**
+   * The number of bytes that the newest sync in progress writes, or 0.
+   * @internal
+   */
+  readonly syncingBytes: number;
   /** Whether a sync has failed and the page cache still serves the data that it did not persist. */
   readonly hidesLoss: boolean;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */

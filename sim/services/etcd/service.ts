@@ -21,8 +21,15 @@ import type { EtcdHistoryEntry } from './clients/workload_history.ts';
 import { Cluster } from './builtin/cluster.ts';
 import { etcdFaults } from './faults/index.ts';
 import { converge } from './builtin/convergence.ts';
-import { clusters, createInstance, type EtcdInstance, type EtcdState } from './cluster/instance.ts';
-import { checkKnobs, drawKnobs, knobsSchema } from './state/knobs.ts';
+import type { TriggeredFaults } from './cluster/triggered_faults.ts';
+import {
+  type ClusterInspector,
+  clusters,
+  createInstance,
+  type EtcdInstance,
+  type EtcdState,
+} from './cluster/instance.ts';
+import { checkKnobs, drawKnobs, drawUpstreamKnobs, knobsSchema } from './state/knobs.ts';
 import { LivenessChecker } from './builtin/liveness.ts';
 import { explainNoProgress } from './builtin/no_progress.ts';
 import type { EtcdNemesisMethods } from './cluster/nemesis.ts';
@@ -69,10 +76,11 @@ export interface EtcdOptions extends MemberSettings {
   readonly sparesTakeOver?: boolean;
   /**
    * Whether to also inject faults right after a member does something risky, such as voting or saving a
-   * snapshot (default false). These faults come in addition to the nemesis's own. Upstream etcd then also
-   * gets preemptions and failpoints, as it does under the default nemesis unless this is false.
+   * snapshot (default false). These faults come in addition to the nemesis's own. They include failpoints
+   * and, on upstream etcd, preemptions. `failpoints` injects only those two, which leave more time in which
+   * requests succeed. Upstream etcd gets them under the default nemesis too, unless this is false.
    */
-  readonly triggeredFaults?: boolean;
+  readonly triggeredFaults?: boolean | 'failpoints';
   /**
    * Overrides for internal limits such as queue and batch sizes (default: none). With `drawn`, half of all
    * seeds choose some overrides at random. `{ earlyStart: 1 }` starts the workload and the nemesis at time 0,
@@ -141,7 +149,7 @@ const optionsSchema = z
     membersMin: wholeNumber(1, membersMax),
     spares: wholeNumber(0, membersMax),
     sparesTakeOver: z.boolean(),
-    triggeredFaults: z.boolean(),
+    triggeredFaults: z.union([z.boolean(), z.literal('failpoints')]),
     knobs: z.union([z.literal('drawn'), knobsSchema]),
     version: z.union([aVersion, z.array(aVersion).min(1)]),
     upgrades: z.array(aVersion),
@@ -230,6 +238,11 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
           'etcd() was imported from a different copy of detcd than the one that runs the scenario. Run the copy that the scenario imports, for example with `npx detcd` instead of a global install.',
         );
       if (parameters.knobs !== undefined) checkKnobs(parameters.knobs);
+      const isUpstream = (parameters.etcd ?? version) !== undefined;
+      const draw = (random: RandomStream): Knobs => ({
+        ...drawKnobs(random, member, lagMsOf(world.slowestLinks)),
+        ...(isUpstream && drawUpstreamKnobs(random)),
+      });
       const stateOptions: ClusterStateOptions = {
         members: context.members.length,
         clients: providesClients ? world.sizes.clients : 0,
@@ -240,18 +253,13 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
         member,
         ...(database && { database }),
         ...(client && { client }),
-        knobs:
-          parameters.knobs ??
-          (knobs === 'drawn'
-            ? drawKnobs(new RandomStream(`${worldSeed}/knobs`), member, lagMsOf(world.slowestLinks))
-            : knobs),
+        knobs: parameters.knobs ?? (knobs === 'drawn' ? draw(new RandomStream(`${worldSeed}/knobs`)) : knobs),
       };
-      if ((parameters.etcd ?? version) !== undefined)
-        return createUpstream(context, options, stateOptions, flags);
+      if (isUpstream) return createUpstream(context, options, stateOptions, flags);
       noteUnapplied(world, flags, ({ appliedBy }) => appliedBy === 'upstream');
       const cluster = new Cluster(world, injector, stateOptions);
       cluster.liveness = new LivenessChecker(cluster);
-      return instanceOf(cluster, triggeredFaults);
+      return instanceOf(context, cluster, triggeredFaults);
     },
   };
 }
@@ -333,21 +341,28 @@ export function clusterOf(run: Pick<Run, 'world'>): Cluster {
 
 const allKeys = { kind: 'span', low: emptyByteString, high: null } as const;
 
-function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
+function instanceOf(
+  context: ServiceContext,
+  cluster: Cluster,
+  triggeredFaults: TriggeredFaults,
+): EtcdInstance {
   const { scheduler, timing } = cluster.clusterState;
   const bootMsMax = cluster.clusterState.knob('earlyStart') === 1 ? 0 : timing.progressMs;
+  const inspector: ClusterInspector = {
+    converge: (catchUp) => converge(cluster, catchUp),
+    explainNoProgress: () => explainNoProgress(cluster),
+    readKeys() {
+      const [newest] = cluster.processes
+        .flatMap(({ member }) => member ?? [])
+        .sort((a, b) => b.appliedIndex - a.appliedIndex);
+      return newest?.state?.store.range(allKeys).kvs ?? [];
+    },
+    readKeysOf: (member) => cluster.processes[member - 1]?.member?.state?.store.range(allKeys).kvs ?? [],
+  };
+  // Its failpoints can only crash it, as many of the other triggered faults do.
+  const failpointsPercent = triggeredFaults === 'failpoints' ? 75 : triggeredFaults ? 25 : 0;
   return {
-    ...createInstance(cluster, triggeredFaults, {
-      converge: (catchUp) => converge(cluster, catchUp),
-      explainNoProgress: () => explainNoProgress(cluster),
-      readKeys() {
-        const [newest] = cluster.processes
-          .flatMap(({ member }) => member ?? [])
-          .sort((a, b) => b.appliedIndex - a.appliedIndex);
-        return newest?.state?.store.range(allKeys).kvs ?? [];
-      },
-      readKeysOf: (member) => cluster.processes[member - 1]?.member?.state?.store.range(allKeys).kvs ?? [],
-    }),
+    ...createInstance(context, cluster, inspector, triggeredFaults, failpointsPercent),
     // The cluster is ready once every member knows the cluster version, which is the first thing that a new
     // leader commits.
     isReady: () =>

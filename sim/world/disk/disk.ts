@@ -759,6 +759,10 @@ export class VirtualDisk implements Disk {
     return file;
   }
 
+  get syncingBytes(): number {
+    return rangesBytes(this.syncs.at(-1)?.ranges ?? []);
+  }
+
   /** Whether a crash now could lose bytes of this file. */
   isUnsynced(path: string): boolean {
     const file = this.names.file(path);

@@ -64,6 +64,8 @@ export class CalmTracker implements Calm {
   private changeNs = 0;
   /** By machine: its last problem of its own, which may last into the future. */
   private readonly ownNs: number[];
+  private readonly reloadsNs = new Map<number, number>();
+  private rolesNs = 0;
   private readonly faulted = new Set<number>();
   /** The machines that had a problem at the last poll, and have not been found sound since. */
   private readonly impaired = new Set<EtcdMachine>();
@@ -101,6 +103,16 @@ export class CalmTracker implements Calm {
       (roster.members.includes(each) ? ownNs[each] : undefined) ?? scheduler.nowNs;
     const quorumNs = roster.voters.map(of).sort((a, b) => a - b)[cluster.voterCount >> 1] ?? scheduler.nowNs;
     return Math.max(this.networkNs, this.changeNs, of(member), of(cluster.leader()), quorumNs);
+  }
+
+  reloadedNs(member: number): number {
+    this.catchUp();
+    return this.reloadsNs.get(member) ?? 0;
+  }
+
+  rolesChangedNs(): number {
+    this.catchUp();
+    return this.rolesNs;
   }
 
   allCalmSinceNs(): number {
@@ -152,8 +164,12 @@ export class CalmTracker implements Calm {
     for (const { kinds, length } = trace; this.rows < length; this.rows++) {
       const kind = kinds[this.rows] as number;
       if (kind === Kind.fault) this.onFault(trace.text(this.rows, argument('fault', 'text')));
-      else if (changeKinds.has(kind) && (trace.lanes[this.rows] as number) < this.ownNs.length)
-        this.changeNs = scheduler.nowNs;
+      const member = trace.lanes[this.rows] as number;
+      if (member >= this.ownNs.length) continue;
+      if (changeKinds.has(kind)) this.changeNs = scheduler.nowNs;
+      if (kind === Kind.role) this.rolesNs = trace.timesNs[this.rows] as number;
+      else if (kind === Kind.recovered || kind === Kind.snapshotInstalled)
+        this.reloadsNs.set(member, trace.timesNs[this.rows] as number);
     }
   }
 

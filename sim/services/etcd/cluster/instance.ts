@@ -3,19 +3,20 @@ import { toText } from '../../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import type { ClientPool } from '../../../run/workload/clients.ts';
-import type { ServiceInstance } from '../../../run/scenario/service.ts';
+import type { ServiceContext, ServiceInstance } from '../../../run/scenario/service.ts';
 import type { ClusterRestore, RunSummary } from '../../../trace/run_info.ts';
 import type { BaseCluster } from './base_cluster.ts';
 import { WorkloadHistory } from '../clients/workload_history.ts';
 import { withPrefix } from '../clients/client_actor.ts';
 import { describeSend, explainViolation } from '../explain/violation.ts';
+import { failpointStrategies } from './failpoint_strategies.ts';
 import { checkClusterHistory } from './history_checks.ts';
 import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
 import { memberToQuery, queryKeys } from './query.ts';
 import { heal, Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
 import { reportDamage, reportProperties } from './report.ts';
 import type { RunFacts, WorkloadClient } from '../workload/scenario.ts';
-import { triggeredStrategies } from './triggered_faults.ts';
+import { type TriggeredFaults, triggeredStrategies } from './triggered_faults.ts';
 import { clientPrefix, recordOf } from '../state/cluster_state.ts';
 
 /** The cluster's state, which a scenario's properties read as `services.etcd`. */
@@ -50,11 +51,16 @@ export interface ClusterInspector extends RecoveryChecks {
 /** The cluster of each world. Keeping it out of `EtcdInstance` keeps its types out of the public API. */
 export const clusters = new WeakMap<object, BaseCluster>();
 
-/** Returns the hooks that both implementations of etcd have. */
+/**
+ * Returns the hooks that both implementations of etcd have. `failpointsPercent` is the share of the seeds
+ * that arm failpoints.
+ */
 export function createInstance(
+  context: ServiceContext,
   cluster: BaseCluster,
-  triggeredFaults: boolean,
   inspector: ClusterInspector,
+  triggeredFaults: TriggeredFaults,
+  failpointsPercent: number,
 ): EtcdInstance {
   const { clusterState, copies } = cluster;
   clusters.set(clusterState.world, cluster);
@@ -70,8 +76,16 @@ export function createInstance(
       ...(Object.keys(knobs).length > 0 && { knobs }),
       ...(records && { imported: records }),
     },
-    // This label seeds a random stream, so it must not change.
-    strategies: (createNemesis) => (triggeredFaults ? triggeredStrategies(createNemesis('strikes')) : []),
+    // These labels seed random streams, so they must not change.
+    strategies: (createNemesis) => [
+      ...(triggeredFaults === false ? [] : triggeredStrategies(createNemesis('strikes'), triggeredFaults)),
+      ...(failpointsPercent === 0
+        ? []
+        : failpointStrategies(context, createNemesis(`failpoints/${context.name}`), {
+            percent: failpointsPercent,
+            electionMs: clusterState.timing.electionMs,
+          })),
+    ],
     recoveryGoals: (step, workloadContinues) => recovery.goals(step, workloadContinues),
     checkMajority: (state, isRoutine) => recovery.bareMajority(state, isRoutine),
     heal: () => heal(cluster),

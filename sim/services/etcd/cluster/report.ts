@@ -112,6 +112,7 @@ function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSett
     compactsItself,
     fastPpm: injector.clocks.fastestPpm,
     isDamaged,
+    hasOneVersion: cluster.hasOneVersion,
     hasHiddenWrites: history.gaps.size > 0,
     hasHadFault: cluster.calm.hasHadFault,
     requestTimeoutMs: Math.min(

@@ -30,6 +30,9 @@ import type { Trigger } from '../state/cluster_state.ts';
 
 type EtcdNemesis = Nemesis & EtcdNemesisMethods;
 
+/** The value of `EtcdOptions.triggeredFaults`. */
+export type TriggeredFaults = boolean | 'failpoints';
+
 /** A script that injects a fault on a member and then heals it. */
 type FaultScript = (nemesis: EtcdNemesis, member: number) => Script;
 
@@ -51,7 +54,7 @@ const scripts = {
   'clean-stop': cleanStop,
   'drop-responses': dropResponses,
   'partition-idle-follower': partitionIdleFollower,
-  failpoints: restartSoon,
+  'move-leader': moveLeader,
 } satisfies Record<string, FaultScript>;
 
 interface TriggeredFault {
@@ -174,17 +177,28 @@ const triggeredFaults: readonly TriggeredFault[] = [
     withinMs: 4000,
     stream: 'idle doubter',
   },
+  // A sleep holds a step open, so that these land in the middle of it.
+  {
+    trigger: 'failpointSleep',
+    script: 'clean-stop',
+    percent: 25,
+    skipMax: 4,
+    withinMs: 20,
+    stream: 'stop in a sleep',
+  },
+  {
+    trigger: 'failpointSleep',
+    script: 'move-leader',
+    percent: 50,
+    skipMax: 3,
+    withinMs: 20,
+    membersMin: 2,
+    stream: 'transfer in a sleep',
+  },
 ];
 
-/**
- * The percentage of runs in which failpoints are armed, and the maximum number of failpoints that are armed.
- * All of them are on the same member.
- */
-const failpointsPercent = 20;
-const failpointsMax = 3;
-
 /** Draws the triggered faults of one run, and returns them as rows for the table of strategies. */
-export function triggeredStrategies(nemesis: EtcdNemesis): Strategy[] {
+export function triggeredStrategies(nemesis: EtcdNemesis, which: true | 'failpoints'): Strategy[] {
   const machines = [...nemesis.members, ...nemesis.spares];
   const rowOf = (
     fault: Pick<TriggeredFault, 'trigger' | 'script' | 'withinMs'>,
@@ -201,13 +215,14 @@ export function triggeredStrategies(nemesis: EtcdNemesis): Strategy[] {
     },
     run: (member) => scripts[fault.script](nemesis, member),
   });
-  const draws = triggeredFaults.map((fault) => {
+  const allowed = triggeredFaults.filter(({ trigger }) => which === true || trigger === 'failpointSleep');
+  const draws = allowed.map((fault) => {
     const { stream, percent, membersMin = 1 } = fault;
     const random = stream === undefined ? nemesis.random : nemesis.random.fork(stream);
     return { fault, random, isDrawn: nemesis.members.length >= membersMin && random.chance(percent, 100) };
   });
   const leader = nemesis.leader();
-  const rows = draws.map(({ fault, random, isDrawn }): Strategy => {
+  return draws.map(({ fault, random, isDrawn }): Strategy => {
     // The boot's election counts as the first, because many scenarios have no other.
     const passed = fault.trigger === 'lead' && leader !== 0 ? 1 : 0;
     const skip = isDrawn ? random.between(0, fault.skipMax) - passed : 0;
@@ -221,20 +236,6 @@ export function triggeredStrategies(nemesis: EtcdNemesis): Strategy[] {
       },
     };
   });
-  const hasFailpoints = nemesis.random.chance(failpointsPercent, 100);
-  const restart = rowOf({ trigger: 'failpoint', script: 'failpoints', withinMs: 0 }, hasFailpoints, 0);
-  return [
-    ...rows,
-    { name: 'failpoints', isDrawn: hasFailpoints, run: () => armFailpoints(nemesis) },
-    ...Array.from({ length: failpointsMax }, () => restart),
-  ];
-}
-
-function* armFailpoints(nemesis: EtcdNemesis): Script {
-  yield* nemesis.sleepBetween(1, 8000);
-  const [member = 1] = nemesis.some(1);
-  for (let i = nemesis.random.between(1, failpointsMax); i > 0; i--)
-    nemesis.failpoint(member, nemesis.random.pick(nemesis.failpointSites()), nemesis.random.below(40));
 }
 
 /**
@@ -419,6 +420,13 @@ function* newTerm(nemesis: EtcdNemesis, member: number): Script {
   nemesis.sendAdmin('moveLeader', transferee, leader);
   yield* nemesis.sleepBetween(20, 500);
   nemesis.releaseDisk(member);
+}
+
+/** Transfers the leadership to a random follower. */
+function* moveLeader(nemesis: EtcdNemesis): Script {
+  const [leader, [transferee]] = [nemesis.leader(), nemesis.some(1, nemesis.followers())];
+  if (leader !== 0 && transferee !== undefined) nemesis.sendAdmin('moveLeader', transferee, leader);
+  yield* [];
 }
 
 /** Sends the member SIGTERM in the middle of its work, and restarts it once it has stopped. */

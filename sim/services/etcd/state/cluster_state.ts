@@ -78,6 +78,8 @@ export const memberBoundaryKinds = [
   'watchFromPast',
   /** The member crashed at a failpoint, or exited after an error that a failpoint injected. */
   'failpoint',
+  /** A goroutine of upstream etcd has begun the first of its sleeps at a failpoint. */
+  'failpointSleep',
 ] as const;
 
 /** An event on a member that can start a triggered fault. */

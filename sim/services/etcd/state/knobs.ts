@@ -33,6 +33,7 @@ const defaults = {
   clientWatchWindow: watchWindow,
   clientTimeoutMs,
   earlyStart: 0,
+  selfChecks: 0,
 } as const;
 
 export type KnobName = keyof typeof defaults;
@@ -82,6 +83,8 @@ const values: Readonly<Record<KnobName, readonly number[]>> = {
   // --- clients
   clientTimeoutMs: [300, 4000, 9000], // clients time out before or after members do
   earlyStart: [1], // requests and faults arrive during the boot
+  // --- upstream etcd
+  selfChecks: [1], // its assertions and its other corruption checks run, and must find nothing
 };
 
 export const knobNames = Object.keys(values) as readonly KnobName[];
@@ -100,7 +103,7 @@ const knobsShare = [1, 2] as const;
 export function drawKnobs(random: RandomStream, without: MemberSettings, lagMs = 0): Knobs {
   if (!random.chance(...runsShare)) return {};
   const drawn = knobNames.flatMap((name): readonly (readonly [KnobName, number])[] => {
-    if (name in without) return [];
+    if (name in without || name === 'selfChecks') return [];
     const own = random.fork(name);
     return own.chance(...knobsShare) ? [[name, own.pick(values[name])]] : [];
   });
@@ -108,6 +111,11 @@ export function drawKnobs(random: RandomStream, without: MemberSettings, lagMs =
   return Object.fromEntries(
     drawn.filter(([name, value]) => name !== 'requestTimeoutMs' || value > 4 * lagMs),
   );
+}
+
+/** Draws the knobs that only upstream etcd has. They cost a run nothing, so half of all runs have them. */
+export function drawUpstreamKnobs(random: RandomStream): Knobs {
+  return random.fork('selfChecks').chance(1, 2) ? { selfChecks: 1 } : {};
 }
 
 /** Validates knobs that come from a file or a link. Throws UsageError. */

@@ -90,6 +90,11 @@ export const purgedForOrphans: Matcher = (violation, { evidence }) => {
   );
 };
 
+// --- Lost data
+
+/** A member had started with a stale database. Its keys, leases, users and members are all wrong since. */
+export const lostRename: Matcher = ({ atNs }, { evidence }) => evidence.staleDatabaseNs <= atNs;
+
 // --- Leases
 
 const leaseOf = ({ fields: { lease } }: Violation): bigint =>

@@ -72,8 +72,6 @@ function rejectV2(): never {
 /** The members and clients of one run. */
 export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements Endpoint {
   readonly faultContext: EtcdFaultContext;
-  /** The failpoints that some member has passed. */
-  readonly passedSites = new Set<string>();
   readonly programCalls = new ProgramCalls(this);
   /** The token of the simulator's own requests, once one of them has needed it. */
   rootToken: ByteString | undefined;
@@ -145,6 +143,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
         machine.install(runtime, { version, restart: 'never' });
       }
     }
+    this.hasOneVersion = runtimes.size === 1;
     for (const { endpoint } of this.clients) world.routes[endpoint] = this;
     world.boundaries.listen((boundary) => machines[boundary.machine - 1]?.onBoundary(boundary));
     world.observe(() => {
@@ -158,18 +157,15 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const { clusterState } = this;
     const build = buildEtcd(version);
     const { member: settings = {}, knobs = {}, upstreamFlags } = clusterState.options;
-    const { args, env } = configure(
-      { ...findVersion(version), hooks: build.hooks },
-      settings,
-      knobs,
-      upstreamFlags,
-    );
+    const configurable = { ...findVersion(version), hooks: build.hooks };
+    const { args, env } = configure(configurable, settings, knobs, upstreamFlags);
+    const checkingArgs = configure(configurable, settings, knobs, upstreamFlags, true).args;
     this.hooks.push(...build.hooks);
     // A name is a constant of the build, so it need be decoded only once.
     const sitesByAddress = new Map<number, string>();
     const runtime: Runtime = new GoRuntime(clusterState.world, {
       build,
-      args: (host) => [...this.placementFlags(host), ...args],
+      args: (host) => [...this.placementFlags(host), ...(this.canReachPeers(host) ? checkingArgs : args)],
       // A member's heap is small, so with Go's default of 100 its GC would run several times per start.
       env: { ETCD_UNSUPPORTED_ARCH: 'wasm', GOGC: '400', ...env },
       imports: (host, memory) => {
@@ -177,10 +173,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
         return {
           failpoint: (at: number, length: number) => {
             const site = sitesByAddress.get(at) ?? siteOf(memory.text(at, length));
-            if (!sitesByAddress.has(at)) {
-              sitesByAddress.set(at, site);
-              this.passedSites.add(site);
-            }
+            sitesByAddress.set(at, site);
             return machine.onFailpoint(site, host);
           },
         };
@@ -217,6 +210,14 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     world.after(0, () => {
       throw new UsageError(`etcd ${version} does not start with these settings: ${firstError}`);
     });
+  }
+
+  /** Whether a member that starts can expect a response from each of the others. */
+  private canReachPeers({ machine: { number } }: ProcessHost): boolean {
+    const peers = this.processes.filter(
+      (each) => each.number !== number && this.members.includes(each.number),
+    );
+    return this.clusterState.network.disturbed().length === 0 && peers.every(({ serves }) => serves);
   }
 
   private placementFlags({ machine: { number } }: ProcessHost): string[] {

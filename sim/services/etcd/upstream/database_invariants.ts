@@ -15,7 +15,7 @@ import { basename } from 'node:path/posix';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
 import { isStorageError } from '../../../../core/server/apply.ts';
-import { dbPath, loadPosition } from '../../../../core/server/boot.ts';
+import { dbPath, loadPosition, snapDirectory } from '../../../../core/server/boot.ts';
 import type { MemberConfig } from '../../../../core/server/config.ts';
 import { type Backend, ConsistentIndex } from '../../../../core/storage/backend/backend.ts';
 import { decodeMeta, newestMeta } from '../../../../core/storage/backend/page.ts';
@@ -35,6 +35,7 @@ import {
   type Step,
   storedRevisionOf,
 } from './database_replay.ts';
+import type { UndoneRename } from './evidence.ts';
 
 /** The checks read at most this many bytes of a database for each byte that its member writes to it. */
 const readBytesPerWrittenByte = 16;
@@ -109,6 +110,8 @@ export class DatabaseInvariants {
   private isUnsynced = false;
   /** The databases that the member has received, with the indexes of their snapshots. */
   private readonly snapshots = new WeakMap<VirtualFile, number>();
+  /** The indexes of those that it has renamed to its database. */
+  private readonly installed = new Set<number>();
 
   constructor(owner: DatabaseOwner, invariants: Invariants, log: WrittenEntries) {
     this.owner = owner;
@@ -170,8 +173,17 @@ export class DatabaseInvariants {
     const index = this.snapshots.get(file);
     this.check(index === undefined ? 'commit' : 'snapshot');
     this.writtenBytes = Infinity;
-    if (index !== undefined)
-      this.checkHolds(index, msg('storage/installed-snapshot', 'has installed a snapshot'));
+    if (index === undefined) return;
+    this.installed.add(index);
+    this.checkHolds(index, msg('storage/installed-snapshot', 'has installed a snapshot'));
+  }
+
+  /** Finds the newest installed snapshot whose file has its first name again. Call it after `onStart`. */
+  findUndoneRename(): UndoneRename | null {
+    const files = this.owner.disk.list(snapDirectory).filter((name) => name.endsWith('.snap.db'));
+    const indexes = files.map((name) => Number.parseInt(name, 16)).filter((each) => this.installed.has(each));
+    if (indexes.length === 0 || this.state === null) return null;
+    return { snapshotIndex: Math.max(...indexes), consistentIndex: this.state.index };
   }
 
   /** Called when the member has saved a snapshot of its own. */

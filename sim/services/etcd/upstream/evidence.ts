@@ -36,6 +36,13 @@ const topics = new Map<string, string>(
 /** An entry, with the time at which a member first sent or wrote it. */
 type TimedEntry = Entry & { readonly writtenNs: number };
 
+/** A power loss has undone the rename of a received database, so that the member has its old one again. */
+export interface UndoneRename {
+  readonly snapshotIndex: number;
+  /** The index that the old database claims to be at. */
+  readonly consistentIndex: number;
+}
+
 /** The facts about one process of a member. */
 export class ProcessEvidence {
   readonly machine: number;
@@ -44,6 +51,8 @@ export class ProcessEvidence {
   isSecondVoter = false;
   /** The names of the `.snap` files that it started with. */
   snapshotFiles: readonly string[] = [];
+  /** The rename that it found undone at its start. */
+  undoneRename: UndoneRename | null = null;
   /** The index of the last snapshot that it has loaded from its WAL or recorded there, or 0. */
   snapshotIndex = 0;
   endNs = Infinity;
@@ -101,6 +110,17 @@ export class Evidence {
   onEntry(entry: Entry, writtenNs: number): void {
     if (entry.term > (this.entries.get(entry.index)?.term ?? 0))
       this.entries.set(entry.index, { ...entry, writtenNs });
+  }
+
+  /**
+   * The first time at which a member started with its database from before a snapshot, and could not tell,
+   * because that had the snapshot's index. Infinity if none has.
+   */
+  get staleDatabaseNs(): number {
+    const first = this.processes.find(
+      ({ undoneRename: undone }) => undone !== null && undone.consistentIndex >= undone.snapshotIndex,
+    );
+    return first?.startNs ?? Infinity;
   }
 
   /** Returns the latest process that a machine had started at a time. */

@@ -24,6 +24,17 @@ export interface Configurable {
  */
 const checkpointMsMin = 2000;
 
+/**
+ * The flags of the knob `selfChecks`, with the feature gates that replace some since 3.6. A member then
+ * compares the hashes of its compactions with its peers, and logs each request that has had to wait.
+ */
+const selfCheckFlags: readonly (readonly [name: string, value: string, gate?: string])[] = [
+  ['compact-hash-check-enabled', 'true', 'CompactHashCheck'],
+  ['compact-hash-check-time', '500ms'],
+  ['warning-apply-duration', '1ms'],
+];
+const initialCheckFlag = ['initial-corrupt-check', 'true', 'InitialCorruptCheck'] as const;
+
 /** The knobs of the workload's clients, which apply to any etcd. */
 const clientKnobs: ReadonlySet<string> = new Set(['clientTimeoutMs', 'clientWatchWindow']);
 
@@ -53,15 +64,21 @@ function findInput(
 
 /** Whether a build can be given this setting or knob. */
 export function hasSetting(build: Configurable, setting: string): boolean {
+  if (setting === 'selfChecks') return true;
   return clientKnobs.has(setting) || paired.has(setting) || findInput(build, setting) !== null;
 }
 
-/** Returns a build's arguments and environment for those of the settings, knobs and flags that it has. */
+/**
+ * Returns a build's arguments and environment for those of the settings, knobs and flags that it has. With
+ * `selfChecks`, a member compares its hash at its start too, if it `canReachPeers`. Otherwise that would
+ * delay the start by 7 s for each peer.
+ */
 export function configure(
   build: Configurable,
   settings: MemberSettings,
   knobs: Knobs,
   flags: readonly GivenFlag[] = [],
+  canReachPeers = false,
 ): { readonly args: readonly string[]; readonly env: Readonly<Record<string, string>> } {
   const { leaseCheckpointMs } = settings;
   const { autoCompaction = { mode: 'off' }, ...plain } = {
@@ -81,6 +98,14 @@ export function configure(
     else if (input?.kind === 'flag') args.push(`--${input.name}=${flagText(setting, value)}`);
     else if (input !== null)
       env[input.name] = String(Math.round(Number(value) * (setting.endsWith('Ms') ? nsPerMs : 1)));
+  }
+  if (knobs['selfChecks'] === 1) {
+    env['ETCD_VERIFY'] = 'assert';
+    for (const [name, value, gate] of [...selfCheckFlags, ...(canReachPeers ? [initialCheckFlag] : [])]) {
+      const spelling = findSpelling(build, name);
+      if (gate !== undefined && build.minor > 5) gates.push(`${gate}=${value}`);
+      else if (spelling !== undefined) args.push(`--${spelling}=${value}`);
+    }
   }
   for (const { name, value } of flags) {
     const spelling = findSpelling(build, name);

@@ -215,6 +215,12 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 5: unfixed, 6: unfixed },
     trigger: 'failingTxnRead',
   },
+  {
+    id: 'etcd-22498',
+    title: 'A power loss just after a snapshot brings back the old database, with the new index',
+    releases: everywhere,
+    matches: causes.lostRename,
+  },
 ];
 
 const newestMinor = 7;

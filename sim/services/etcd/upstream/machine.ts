@@ -94,6 +94,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     member.evidence.isSecondVoter = this.clusterState.roster.voters.length === 2 && !this.hasLog;
     member.evidence.snapshotFiles = this.disk.list('member/snap').filter((name) => name.endsWith('.snap'));
     this.database.onStart();
+    member.evidence.undoneRename = this.database.findUndoneRename();
     const { onWrite } = host.files;
     host.files.onWrite = (path, offsetBytes, bytes, file) => {
       onWrite?.(path, offsetBytes, bytes, file);
@@ -136,6 +137,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const label = describeFiring(failpoint, `n${number}`);
     const event = clusterState.world.addEvent('note', label.message, this.cause);
     clusterState.journal?.add('failpoint', number, { site, label }, event);
+    if (sleepNs !== undefined) clusterState.onTrigger('failpointSleep', number);
     if (sleepNs !== undefined || error === true) return sleepNs ?? failpointFails;
     this.crash(mode, event);
     clusterState.onTrigger('failpoint', number);

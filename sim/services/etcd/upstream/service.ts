@@ -7,8 +7,6 @@ import { requestKinds } from '../../../../core/api/rpcs.ts';
 import { failpointSites } from '../../../../core/server/config.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
-import { targetsOf } from '../../../faults/strategies/default_nemesis.ts';
-import type { Strategy } from '../../../faults/strategy.ts';
 import type { AnyAction } from '../../../faults/fault.ts';
 import type { AnyService, CheckReport, ServiceContext } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
@@ -22,7 +20,7 @@ import { type ArmedFailpoint, whyNoFailpoint } from '../faults/context.ts';
 import { type EtcdNemesis, type EtcdOptions, isEtcdService, whyOptionsNotOnUpstream } from '../service.ts';
 import type { ClusterStateOptions } from '../state/cluster_state.ts';
 import { UpstreamCluster } from './cluster.ts';
-import { armRepeatedly, familyOf, sitesOf } from './failpoints.ts';
+import { sitesOf } from './failpoints.ts';
 import { findSpelling, hasSetting } from './flags.ts';
 import { UpstreamInspector } from './inspector.ts';
 import { IssueFilter } from './issue_filter.ts';
@@ -128,9 +126,9 @@ function createUpstreamInstance(
   const { world, injector, parameters, machines } = context;
   checkApplicable(context, options);
   const { initial, upgrades } = versionsOf(options, parameters.etcd);
-  const { triggeredFaults } = options;
+  const { triggeredFaults = false } = options;
   // A script gets only the faults that it injects, unless it asks for more.
-  const hasOwnFaults = triggeredFaults ?? context.nemesisOptions !== null;
+  const hasOwnFaults = options.triggeredFaults ?? context.nemesisOptions !== null;
   const builds = [...initial, ...upgrades].map((each) => ({
     ...findVersion(each),
     hooks: buildEtcd(each).hooks,
@@ -181,7 +179,13 @@ function createUpstreamInstance(
     subject,
   );
   const inspector = new UpstreamInspector(cluster, hasPrograms, issues);
-  const instance = createInstance(cluster, triggeredFaults === true, inspector);
+  const instance = createInstance(
+    context,
+    cluster,
+    inspector,
+    triggeredFaults,
+    hasOwnFaults === false ? 0 : 75,
+  );
   const isReady = (): boolean =>
     cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
@@ -213,7 +217,11 @@ function createUpstreamInstance(
   const ownIds = new Set<string>();
   const own = (report: CheckReport): CheckReport => {
     for (const { id } of [...report.checks, ...report.violations]) ownIds.add(id);
-    return report;
+    if (issues.evidence.staleDatabaseNs === Infinity) return report;
+    // That known issue has ended the run, which is no reason to doubt the rest of a search.
+    const skip = (check: CheckResult): CheckResult =>
+      check.status === 'unknown' ? { ...check, status: 'not exercised' } : check;
+    return { ...report, checks: report.checks.map(skip) };
   };
   return {
     ...instance,
@@ -250,11 +258,12 @@ function createUpstreamInstance(
     dispose: () => releaseGoProcesses(world),
     strategies(create) {
       const createNemesis = (stream: string): EtcdNemesis => unscripted(create(stream));
-      const preempted = hasOwnFaults ? machines : [];
+      const preempting = createNemesis(`preempt/${context.name}`);
+      // A preempted member is never calm, and the checks of the API's deadlines need one that is.
+      const isPreempted = hasOwnFaults === 'failpoints' ? preempting.random.chance(1, 3) : hasOwnFaults;
       return [
         ...(instance.strategies?.(createNemesis) ?? []),
-        ...preemptionStrategies(createNemesis(`preempt/${context.name}`), preempted),
-        failpointStrategy(context, cluster, createNemesis(`failpoints/${context.name}`), hasOwnFaults),
+        ...preemptionStrategies(preempting, isPreempted ? machines : []),
         {
           name: 'reset-in-partition',
           isDrawn: triggeredFaults === true,
@@ -285,27 +294,6 @@ function createUpstreamInstance(
       });
       return { ...report, checks };
     },
-  };
-}
-
-/** Arms failpoints as part of the default nemesis, or alongside a script that asks for triggered faults. */
-function failpointStrategy(
-  { world, machines, nemesisOptions }: ServiceContext,
-  { passedSites }: UpstreamCluster,
-  nemesis: EtcdNemesis,
-  isEnabled: boolean,
-): Strategy {
-  const { generic } = targetsOf(nemesis, nemesisOptions ?? {});
-  const targets = machines.filter((machine) => generic.includes(machine));
-  const effects = (['crash', 'sleep', 'error'] as const).filter(
-    (effect) => nemesisOptions?.faults?.includes(familyOf[effect]) ?? true,
-  );
-  // A replay applies a fault before all events of its time, and some of those may have run already.
-  const start = (script: Script): void => world.startNemesis(script, 1);
-  return {
-    name: 'failpoints',
-    isDrawn: isEnabled && targets.length > 0,
-    run: () => armRepeatedly(nemesis, { machines: targets, effects, passedSites, start }),
   };
 }
 

@@ -48,6 +48,10 @@ export interface AnyRequestOptions {
   readonly values?: readonly ByteString[];
   /** The keys at which friendly requests start (default: a to f). */
   readonly keys?: readonly ByteString[];
+  /** The users that friendly requests name (default: root, u1 and u2). */
+  readonly users?: readonly ByteString[];
+  /** The revision that every friendly request names, if it names one (default: one near those above). */
+  readonly exactRevision?: number;
   /** The optional fields that every second message has, with a boolean being true (default: none). */
   readonly commonFields?: readonly string[];
   /**
@@ -322,8 +326,10 @@ class MessageGenerator {
     // Long lists need many distinct keys.
     if (this.drawEdgeCase(6)) return fromText(`k${random.below(10_000)}`);
     if (this.drawEdgeCase()) return random.pick(edgeCaseBytes);
-    const own = name === 'value' ? this.options.values : name === 'key' ? this.options.keys : undefined;
-    return random.pick(own ?? friendlyBytes[`${message}.${name}`] ?? friendlyBytes[name] ?? keys);
+    const usual = friendlyBytes[`${message}.${name}`] ?? friendlyBytes[name] ?? keys;
+    const { values, keys: ownKeys, users: ownUsers } = this.options;
+    const own = name === 'value' ? values : name === 'key' ? ownKeys : usual === users ? ownUsers : undefined;
+    return random.pick(own ?? usual);
   }
 
   private integer(message: string, name: string): bigint {
@@ -332,6 +338,7 @@ class MessageGenerator {
     if (name === 'lease' || (name === 'ID' && message.startsWith('Lease'))) return random.pick(leases);
     if (name === 'ID' || name === 'memberID' || name === 'targetID') return random.pick(members);
     if (name === 'TTL') return BigInt(random.between(1, 30));
+    if (name === 'revision' && options.exactRevision !== undefined) return BigInt(options.exactRevision);
     // Compact at a revision between the last compaction and one past the current revision, so that some
     // history usually remains.
     if (message === 'CompactionRequest') return BigInt(random.between(compacted, revision + 1));

@@ -32,7 +32,7 @@ describe('knobs', () => {
     }
     expect(turned / 400).toBeCloseTo(0.5, 0.8);
     // A knob that the scenario sets is never drawn.
-    const expected = knobNames.filter((name) => name !== 'pageBytes');
+    const expected = knobNames.filter((name) => name !== 'pageBytes' && name !== 'selfChecks');
     expect([...seen.keys()].sort()).toEqual([...expected].sort());
     for (const drawn of seen.values()) expect(drawn.size).toBeGreaterThanOrEqual(1);
   });

@@ -50,6 +50,10 @@ export interface Calm {
   readonly settleNs: number;
   /** Returns the time of a member's last disturbance. */
   disturbedNs(member: number): number;
+  /** Returns the time at which a member last started, or installed a snapshot. */
+  reloadedNs(member: number): number;
+  /** Returns the time at which any member last changed its role, its term or its leader. */
+  rolesChangedNs(): number;
   /** Returns the time since which all members have been calm. It is in the future while one is not. */
   allCalmSinceNs(): number;
   connectivity(member: number): Connectivity;
@@ -109,8 +113,12 @@ export interface Exchange {
   readonly fresh: number;
   /** The same for the state that the response is from, which may be a later one or the leader's. */
   since: number;
+  /** Whether that state is at least as new as the member's own. */
+  isLocal: boolean;
   /** The member's last disturbance before the response. */
   disturbedNs: number;
+  /** The last time before the response at which the member lost what it had only in memory. */
+  reloadedNs: number;
   /** Whether the member was calm from the request to the response. */
   isCalm: boolean;
   /** At the response to a request about members. */
@@ -140,6 +148,8 @@ export class ExchangeLog {
     hasHadFault: true,
     settleNs: 0,
     disturbedNs: () => Infinity,
+    reloadedNs: () => Infinity,
+    rolesChangedNs: () => Infinity,
     allCalmSinceNs: () => Infinity,
     connectivity: () => ({ isLeader: false, voters: 0, connected: 0 }),
   };
@@ -259,7 +269,9 @@ export class ExchangeLog {
       since: isForwarded(request)
         ? Math.min(fresh, ...this.roster.voters.map((voter) => this.applied[voter]?.start ?? 0))
         : fresh,
+      isLocal: !isForwarded(request),
       disturbedNs: Infinity,
+      reloadedNs: Infinity,
       isCalm: false,
     };
     this.all.push(exchange);
@@ -269,6 +281,14 @@ export class ExchangeLog {
     const withinMs = responseMs + (request.kind === 'lease_keep_alive' ? roundMs : 0);
     this.owed.set(exchange, this.deadlineNs(withinMs));
     return exchange;
+  }
+
+  /**
+   * Whether the leader that has committed a member's last acknowledged change still leads. It applies what it
+   * has committed before it considers a promotion.
+   */
+  private hasKeptLeader({ fresh }: Exchange): boolean {
+    return this.calm.rolesChangedNs() < (this.all.findLast(({ start }) => start === fresh)?.callNs ?? 0);
   }
 
   /** Stops requiring the response to a request. */
@@ -283,6 +303,9 @@ export class ExchangeLog {
     exchange.end = ++this.events;
     this.release(exchange);
     exchange.disturbedNs = this.disturbedNs(route.member, exchange);
+    exchange.reloadedNs = this.calm.reloadedNs(route.member);
+    if (request.kind === 'member_promote' && this.hasKeptLeader(exchange))
+      [exchange.since, exchange.isLocal] = [exchange.fresh, true];
     exchange.isCalm = exchange.disturbedNs + this.calm.settleNs <= exchange.callNs;
     if (request.kind === 'move_leader' && !mayTakeEffect(exchange))
       this.transfers = this.transfers.filter((each) => each !== exchange);

@@ -1,5 +1,6 @@
 /**
  * The model of response headers: one cluster id, the member's own id, and a term and revision that only grow.
+ * The revisions in the response of HashKV also determine its hash, on every member and at any time.
  */
 import type { ResponseHeader } from '../../../../../core/api/kv.ts';
 import type { SuccessResponse } from '../../../../../core/api/rpcs.ts';
@@ -30,6 +31,9 @@ export class HeadersModel implements ApiModel {
   /** The responses that raised the highest revision of any member. */
   private readonly revisions: { readonly end: number; readonly revision: number }[] = [];
 
+  /** By hashed and compacted revision: the first hash. */
+  private readonly hashes = new Map<string, number>();
+
   constructor(settings: ApiSettings) {
     this.settings = settings;
   }
@@ -48,8 +52,11 @@ export class HeadersModel implements ApiModel {
     if (header === undefined) return;
     expect('header.cluster_id', header.cluster_id, [(this.clusterId ??= header.cluster_id)]);
     expect('header.member_id', header.member_id, [this.idOf(exchange)]);
-    if (response.kind === 'hash_kv') {
-      const { compact_revision: compacted } = response.hash_kv;
+    if (request.kind === 'hash_kv' && response.kind === 'hash_kv') {
+      const { hash, compact_revision: compacted } = response.hash_kv;
+      const revision = request.hash_kv.revision || header.revision;
+      if (this.settings.hasOneVersion && !this.settings.isDamaged)
+        expect('hash', hash, [this.hashes.getOrInsertComputed(`${compacted}..${revision}`, () => hash)]);
       if (compacted < -1 || compacted > header.revision)
         expect('compact_revision', `${compacted}`, [`-1..${header.revision}`]);
     }

@@ -78,6 +78,8 @@ export interface ApiSettings {
   readonly fastPpm: number;
   /** Whether a fault has damaged or swapped a disk. */
   readonly isDamaged: boolean;
+  /** Whether all members run the same release. Releases hash the same data differently. */
+  readonly hasOneVersion: boolean;
   /** Whether a member wrote keys and granted or renewed leases itself, as its lock service does. */
   readonly hasHiddenWrites: boolean;
   readonly hasHadFault: boolean;
@@ -211,7 +213,7 @@ export class Variables<Name, Value> {
     const near: Assignment<Value>[] = [];
     all.effects.addNear(since, until, near);
     all.observations.addNear(since, until, near);
-    const isLocal = stage === 'arrival' || !isForwarded(reader.request);
+    const isLocal = stage === 'arrival' || reader.isLocal;
     let latest = -1;
     for (const { start, end, by } of near) {
       const isApplied =

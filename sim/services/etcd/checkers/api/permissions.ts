@@ -222,8 +222,9 @@ export class PermissionsModel implements ApiModel {
       if (last.every((each) => each !== null && each.start > by.end) || this.hasExpired(by, at))
         return this.needsUser(at) || null;
       // Tokens are only in memory, so a restart or a snapshot loses them.
-      const mayBeLost =
-        !isUndisturbed(by, at) || at.returnNs - by.callNs >= this.settings.tokenTtlSeconds * nsPerSecond;
+      const { tokenTtlSeconds, fastPpm } = this.settings;
+      const ageNs = (at.returnNs - by.callNs) * (1 + fastPpm / 1e6);
+      const mayBeLost = at.reloadedNs >= by.callNs || ageNs >= tokenTtlSeconds * nsPerSecond;
       const mayBeInvalidated = last.some(
         (each) => each !== null && (each.end > by.start || each.response?.kind === 'error'),
       );

@@ -25,6 +25,7 @@ const settings = {
   compactsItself: false,
   fastPpm: 0,
   isDamaged: false,
+  hasOneVersion: true,
   mayHaveJoined: false,
   hasHiddenWrites: false,
   hasHadFault: false,
@@ -57,13 +58,24 @@ interface Run {
     connected: number;
     isRead: boolean;
     n2DisturbedNs: number;
+    reloadedNs: number;
+    rolesChangedNs: number;
   };
 }
 type Step = (run: Run) => unknown;
 
 function violated(steps: readonly Step[]): string[] {
   const clock = { nowNs: 2 * nsPerSecond };
-  const world = { disturbedNs: 0, isLeader: true, voters: 5, connected: 5, isRead: true, n2DisturbedNs: 0 };
+  const world = {
+    disturbedNs: 0,
+    isLeader: true,
+    voters: 5,
+    connected: 5,
+    isRead: true,
+    n2DisturbedNs: 0,
+    reloadedNs: 0,
+    rolesChangedNs: 0,
+  };
   const log = new ExchangeLog(clock, { voters: [1, 2] }, { ...timing });
   log.calm = {
     get hasHadFault() {
@@ -72,6 +84,8 @@ function violated(steps: readonly Step[]): string[] {
     settleNs: nsPerSecond,
     allCalmSinceNs: () => Infinity,
     disturbedNs: (member) => Math.max(world.disturbedNs, member === 2 ? world.n2DisturbedNs : 0),
+    reloadedNs: () => world.reloadedNs,
+    rolesChangedNs: () => world.rolesChangedNs,
     connectivity: () => ({ ...world }),
   };
   const stream = new WatchStream(log, { member: 1, token: undefined }, () => world.isRead);
@@ -106,6 +120,11 @@ const fault: Step = (run) => {
   run.world.disturbedNs = run.clock.nowNs;
   run.settings.hasHadFault = true;
 };
+const restart: Step = (run) => {
+  fault(run);
+  run.world.reloadedNs = run.clock.nowNs;
+};
+const election: Step = ({ world, clock }) => (world.rolesChangedNs = clock.nowNs);
 const wait =
   (seconds: number): Step =>
   ({ clock, log }) => {
@@ -245,6 +264,12 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       addLearner,
       [configure({ mayHaveJoined: true }), nothing],
       call('member_promote', learner, members(member(7))),
+    ],
+    'only a new leader may not know a learner yet': [
+      fault,
+      addLearner,
+      [election, nothing],
+      call('member_promote', learner, 'memberNotFound'),
     ],
     'a learner cannot lead': [
       addLearner,
@@ -397,13 +422,17 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [nothing, call('user_change_password', { name: 'u' })],
       status({}, user),
     ],
-    'a token lasts without a fault': [...enableAuth, [fault, nothing], put('invalidAuthToken', user)],
-    'an unused token expires': [...enableAuth, wait(200), [put({}, user), nothing], wait(200), put({}, user)],
-    'a token lasts if the fault was before its sign-in': [
-      fault,
-      wait(2),
+    'only a restart or a snapshot loses a token': [
       ...enableAuth,
-      [fault, nothing],
+      [restart, fault],
+      put('invalidAuthToken', user),
+    ],
+    'an unused token expires': [...enableAuth, wait(200), [put({}, user), nothing], wait(200), put({}, user)],
+    'a token lasts if the restart was just before its sign-in': [
+      restart,
+      wait(0.001),
+      ...enableAuth,
+      [restart, nothing],
       put('invalidAuthToken', user),
     ],
     'every member accepts a new token, except in a known issue': [
@@ -749,6 +778,19 @@ it("bounds a hash's compacted revision by the store's", () => {
     (compact_revision) => violated([call('hash_kv', {}, { compact_revision })]).length,
   );
   expect(counts).toEqual([1, 0, 0, 1]);
+});
+
+it('requires one hash for the same revisions, from members of one release', () => {
+  const hashKv = (revision: number, compact_revision: number, hash: number, route = {}): Step =>
+    call('hash_kv', { revision }, { compact_revision, hash }, route);
+  const seconds = [hashKv(5, 2, 7, n2), hashKv(4, 2, 8), hashKv(5, 3, 8), hashKv(5, 2, 8, n2)];
+  expect(seconds.map((second) => violated([hashKv(0, 2, 7), second]))).toEqual([
+    [],
+    [],
+    [],
+    ['etcd/accurate-status'],
+  ]);
+  expect(violated([configure({ hasOneVersion: false }), hashKv(0, 2, 7), hashKv(5, 2, 8, n2)])).toEqual([]);
 });
 
 it('reports a frequent violation once, and the others too', () => {

@@ -1,8 +1,8 @@
 /** Bugs in detcd's own etcd that the catalogue found. */
 import { expect, vi } from 'vitest';
 import { nodeId } from '../../../../../core/base/ids.ts';
-import { grant, keepAlive, put, text } from '../../../../core/server/requests.ts';
-import { testRegressions } from './directed_run.ts';
+import { get, grant, keepAlive, put, text } from '../../../../core/server/requests.ts';
+import { type DirectedRun, testRegressions } from './directed_run.ts';
 
 testRegressions([
   {
@@ -120,4 +120,29 @@ testRegressions([
       return nemesis.believesItLeads(1) && !run.state(1).lessor.has(7n);
     },
   },
+  // Upstream's old database gets the snapshot's index, and hides that the rename is undone (etcd#22498).
+  ...[true, false].map((isUndone) => ({
+    condition: `a follower loses power just after a snapshot, which ${isUndone ? 'undoes' : 'keeps'} its rename`,
+    etcd: { snapshotCount: 5, catchUpEntries: 1 },
+    reach(run: DirectedRun) {
+      const { nemesis } = run;
+      run.electFirst();
+      run.call(put('before'));
+      nemesis.isolate(3);
+      for (let i = 0; i < 20; i++) run.call(put(`k${i}`));
+      nemesis.heal();
+      run.until(() => run.cluster.clusterState.facts.snapshotsInstalled > 0);
+      if (!isUndone) run.sleep(50);
+      nemesis.crash(3, 'drop');
+      const hasFile = run.cluster
+        .disk(3)
+        .list('member/snap')
+        .some((name) => name.endsWith('.snap.db'));
+      nemesis.restart(3);
+      run.sleep(1000);
+      const read = run.perform(({ etcd }) => etcd.call(get('k0'), { endpoint: nodeId(3) }));
+      expect(read).toMatchObject({ response: { range: { count: 1, header: { revision: 22 } } } });
+      return hasFile === isUndone;
+    },
+  })),
 ]);

@@ -1,6 +1,7 @@
 /** Runs short scripts against the models of the API, on detcd's own etcd and on releases of upstream. */
 import { describe, expect, it } from 'vitest';
 import { loader } from '../../../../../cli/shared/run_selection.ts';
+import { errors } from '../../../../../core/api/errors.ts';
 import { type ClientRequest, type RequestKind, tagged } from '../../../../../core/api/rpcs.ts';
 import { nodeId } from '../../../../../core/base/ids.ts';
 import { bytes } from '../../../../../core/client/keys.ts';
@@ -43,6 +44,36 @@ const enableAuth: readonly Step[] = [
 ];
 
 describe.runIf(hasGo)('the API of upstream etcd', () => {
+  it('finds a new learner, although the leader applies its addition late', () => {
+    const results: unknown[] = [];
+    const scenario: EtcdScenario = {
+      name: 'early-promotion',
+      description: 'A follower adds a learner, and is to promote it at once.',
+      machines: { etcd: etcd({ version: '3.6', strictReconfiguration: false }) },
+      clients: 1,
+      durationMs: 1500,
+      *workload({ etcd: client }) {
+        const via = { endpoint: nodeId(2) };
+        const member_add = { peerURLs: [bytes('http://n100:2380')], isLearner: true };
+        yield* client.sleep(500);
+        const added = yield* client.call({ kind: 'member_add', member_add }, via);
+        if (added.status !== 'ok' || added.response.kind !== 'member_add') return;
+        const { ID } = added.response.member_add.member;
+        results.push(yield* client.call({ kind: 'member_promote', member_promote: { ID } }, via));
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.moveLeader(1);
+        nemesis.failpoint(1, 'beforeApplyOneConfChange', 0, { sleepMs: 50 });
+      },
+    };
+    const { info } = runScenario({ scenario: loader.loadObject(scenario, 'api.long.test.ts'), seed: '1' });
+    expect([info.verdict.violations, info.summary.firedFailpoints]).toEqual([
+      [],
+      ['beforeApplyOneConfChange'],
+    ]);
+    expect(results).toMatchObject([{ error: errors.learnerNotReady }]);
+  });
+
   it('shows that an update promotes a learner in v3.6.1', () => {
     const steps: Step[] = [
       ['member_add', { peerURLs: ['http://n100:2380'], isLearner: true }],

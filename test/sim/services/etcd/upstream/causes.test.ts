@@ -17,7 +17,11 @@ import {
   type RecordedCall,
 } from '../../../../../sim/services/etcd/clients/call_history.ts';
 import { timingOf } from '../../../../../sim/services/etcd/invariants/timing.ts';
-import { Evidence, ProcessEvidence } from '../../../../../sim/services/etcd/upstream/evidence.ts';
+import {
+  Evidence,
+  ProcessEvidence,
+  type UndoneRename,
+} from '../../../../../sim/services/etcd/upstream/evidence.ts';
 import { IssueFilter } from '../../../../../sim/services/etcd/upstream/issue_filter.ts';
 import { knownIssues } from '../../../../../sim/services/etcd/upstream/known_issues.ts';
 import { createViolation, type Violation } from '../../../../../sim/trace/violation.ts';
@@ -158,6 +162,13 @@ function orphaned(recorded: number, purged: number, ...left: number[]): Sample {
   return sample.panic('failed to open WAL: wal: file not found');
 }
 
+/** n1 starts at 8 with a rename undone, or none. */
+function restarted(undoneRename: UndoneRename | null, violatedAt = 9): Sample {
+  const sample = new Sample().report(violatedAt, 'raft/state-machine-safety');
+  sample.evidence.processes.push(Object.assign(new ProcessEvidence(1, 8 * second), { undoneRename }));
+  return sample;
+}
+
 const repeated = 'waiting for ReadIndex response took too long, retrying';
 const blocked = 'timed out sending read state';
 const discarded =
@@ -210,6 +221,14 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a file that vanished': () => unopened().log(2, saved, file(6)).log(3, deleted, file(4)),
       'two snapshots of another member': () =>
         unopened().log(2, saved, file(6), 2).log(3, deleted, file(5), 2),
+    },
+  ],
+  'etcd-22498': [
+    () => restarted({ snapshotIndex: 50, consistentIndex: 50 }),
+    {
+      'a restart that finds its snapshot installed': () => restarted(null),
+      'an old database that shows its age': () => restarted({ snapshotIndex: 50, consistentIndex: 20 }),
+      'an earlier violation': () => restarted({ snapshotIndex: 50, consistentIndex: 50 }, 7),
     },
   ],
   'etcd-purge-gap': [

@@ -48,6 +48,29 @@ function* forceSnapshot(nemesis: EtcdNemesis, member: number): Script {
 }
 
 describe.runIf(hasGo)('upstream etcd', () => {
+  it('loses writes if a power loss undoes the rename of a snapshot, and only then', () => {
+    const losing = (mode: 'drop' | 'keep'): Partial<EtcdScenario> => ({
+      durationMs: 2500,
+      *workload(client) {
+        for (let i = 0; i < 15; i++) {
+          yield* client.etcd.put(bytes(`k${i}`), bytes('v'), { endpoint: nodeId(1) });
+          yield* client.sleep(100);
+        }
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.moveLeader(1);
+        yield* forceSnapshot(nemesis, 2);
+        yield* nemesis.untilBoundary({ machine: 2, kind: 'log', text: 'closed old backend file' });
+        yield* nemesis.bounce(2, 50, mode);
+      },
+    });
+    expect(runWith(snapshots, losing('drop'))).toMatchObject({ outcome: 'passed', known: ['etcd-22498'] });
+    expect(runWith(snapshots, losing('drop'), ['etcd-22498']).violated).toContain(
+      'raft/state-machine-safety',
+    );
+    expect(runWith(snapshots, losing('keep'))).toMatchObject({ outcome: 'passed', known: undefined });
+  });
+
   it('cuts a renewal short that races with a checkpoint', () => {
     const result = runWith(
       { members: 1, leaseCheckpoints: true, leaseCheckpointMs: 4000, knobs: { clientTimeoutMs: 9000 } },

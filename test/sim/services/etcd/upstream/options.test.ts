@@ -26,6 +26,22 @@ it('finds a release, a minor version and a checkout', () => {
   expect(() => etcd({ upgrades: ['3.7'] })).toThrow(UsageError);
 });
 
+it("turns on a build's own checks, and that of its start only if its peers can respond", () => {
+  const names = ['compact-hash-check-enabled', 'compact-hash-check-time', 'initial-corrupt-check'];
+  const hooks = names.map((name) => ({ kind: 'flag', name: `experimental-${name}` }));
+  const time = '--experimental-compact-hash-check-time=500ms';
+  expect(configure({ minor: 6, hooks }, {}, { selfChecks: 1 })).toEqual({
+    args: [time, '--feature-gates=CompactHashCheck=true'],
+    env: { ETCD_VERIFY: 'assert' },
+  });
+  expect(configure({ minor: 5, hooks }, {}, { selfChecks: 1 }, [], true).args).toEqual([
+    '--experimental-compact-hash-check-enabled=true',
+    time,
+    '--experimental-initial-corrupt-check=true',
+  ]);
+  expect(configure({ minor: 6, hooks }, {}, {}, [], true)).toEqual({ args: [], env: {} });
+});
+
 it('gives each build the settings that its source has', () => {
   const settings = { compactionBatchLimit: 3, catchUpEntries: 10, leaseCheckpoints: true };
   const knobs = { batchIntervalMs: 10, compactionBatchLimit: 50, pageBytes: 1024, purgeIntervalMs: 100 };

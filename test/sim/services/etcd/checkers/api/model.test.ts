@@ -28,7 +28,12 @@ it('the index of a variable gives the same values as a scan of all its assignmen
       const start = 10 * at + 1;
       const fresh = Math.max(0, start - draw(draw(5) === 0 ? 300 : 5));
       const times = { start, end: start + 1 + draw(40), fresh, since: draw(2) === 0 ? fresh : start };
-      return { ...times, route: { member: draw(3) }, request: { kind: 'put' } } as unknown as Exchange;
+      return {
+        ...times,
+        route: { member: draw(3) },
+        request: { kind: 'put' },
+        isLocal: true,
+      } as unknown as Exchange;
     });
     for (const by of exchanges.filter(() => draw(2) === 0)) {
       const isCertain = draw(4) > 0;
