@@ -41,7 +41,7 @@ const [prefaceBytes, frameHeaderBytes] = [24, 9];
 const frameType = { headers: 1, priority: 2, reset: 3, pushPromise: 5, firstExtension: 10 };
 
 // The worker thread replaces these for its programs.
-const { uptime } = thread;
+const uptime = thread.uptime.bind(thread);
 const { wait } = Atomics;
 const realPollMs = 50;
 

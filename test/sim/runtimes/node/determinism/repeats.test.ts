@@ -90,7 +90,7 @@ it.for([
   { everyMs: 0, expected: 'goaway 11' },
 ])(
   'limits the ignored frames of HTTP/2 on the virtual clock: %j',
-  { tags: 'long' },
+  { tags: 'slow' },
   ({ everyMs, expected }) => {
     // An empty SETTINGS frame, and then 10,700 frames of an unknown type.
     const program = `const end = (...words) => (console.log(...words), process.exit(0));
