@@ -41,8 +41,8 @@ class OutOfBudget extends Error {}
 const growthMax = 4;
 const eventsMaxFloor = 30_000;
 const draftRecoveryMs = 15_000;
-/** The most work of all trials together. It is reached only if one run takes seconds. */
-const workMax = 20_000_000;
+/** The most work of all trials together. An expensive run gets few, because the user is waiting. */
+const workMax = 5_000_000;
 
 /** The trials of one failure. */
 export class Trials {
