@@ -64,14 +64,14 @@ describePage('a failing run', (stage) => {
 
   it('opens with the violation and the experiments, and shades their window', async () => {
     const explanation = run.info.explanation ?? expect.unreachable();
-    const [{ atNs = 0, events: [event] = [] } = {}] = explanation.steps.slice(-3);
+    const { atNs, events } = explanation.steps.at(-3) ?? expect.unreachable();
     const source = { file: 'store.ts', line: 14 };
     const experiments = {
       window: {
         fault: 0,
         opens: {
           atNs,
-          event: event ?? 0,
+          event: events[0] ?? 0,
           actor: 'n1',
           receiver: 'n2',
           label: verbatim('<b>sent</b>'),

@@ -36,7 +36,7 @@ export function scenesOf({ trace }: RunFile): readonly Scene[] {
   const crash = from(0, Kind.crash);
   return [
     { name: 'overview', trace: 'big', link: '', keys: [] },
-    { name: 'charts', trace: 'big', link: '', keys: [], height: 420 },
+    { name: 'charts', trace: 'big', link: '', keys: [], height: 620 },
     scene('operations', around(middle, 2000)),
     scene('arrows', around(middle, 250)),
     scene('labels', around(middle, 40)),
