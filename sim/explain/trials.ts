@@ -6,7 +6,7 @@ import { type Branch, ConditionProbe, type ProbeResult } from '../run/world/cond
 import { budgetFor, eventsOf, type Purpose } from '../search/budget.ts';
 import { caseOf, type Outcome, type Replay, type RunCase, simulate } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { FingerprintUnion } from '../trace/fingerprint.ts';
+import { countRead, FingerprintUnion } from '../trace/fingerprint.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { DeterminismError } from '../world/guard.ts';
 
@@ -43,6 +43,8 @@ const eventsMaxFloor = 30_000;
 const draftRecoveryMs = 15_000;
 /** The most work of all trials together. An expensive run gets few, because the user is waiting. */
 const workMax = 5_000_000;
+/** The limit falls with each further file that a run loads, because large packages make its events slow. */
+const loadedFiles = { free: 100, perHalving: 25 };
 
 /** The trials of one failure. */
 export class Trials {
@@ -74,7 +76,9 @@ export class Trials {
 
   /** Runs an experiment with the budget for its purpose. Returns undefined if that is not enough. */
   within<Result>(purpose: Purpose, experiment: () => Result): Result | undefined {
-    this.workAllowed = Math.min(workMax, this.workDone + budgetFor(purpose, this.failing));
+    const files = countRead(this.failing.info.fingerprint ?? {});
+    const limit = workMax / (1 + Math.max(0, files - loadedFiles.free) / loadedFiles.perHalving);
+    this.workAllowed = Math.min(limit, this.workDone + budgetFor(purpose, this.failing));
     try {
       return experiment();
     } catch (error) {
