@@ -53,8 +53,8 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   readonly diskEffects: TracedViolation[] = [];
   /** Whether an invariant was violated, apart from known panics. */
   isBroken = false;
-  /** See `ApiSettings.hasOneVersion`. */
-  hasOneVersion = true;
+  /** See `ApiSettings.mayHashDifferently`. */
+  mayHashDifferently: ApiSettings['mayHashDifferently'] = () => false;
   /** Whether a violation is a known panic. The run goes on after one, so that it hides nothing. */
   isKnownPanic: (violation: TracedViolation) => boolean = () => false;
   /** See `ApiSettings.tolerates`. */

@@ -112,7 +112,7 @@ function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSett
     compactsItself,
     fastPpm: injector.clocks.fastestPpm,
     isDamaged,
-    hasOneVersion: cluster.hasOneVersion,
+    mayHashDifferently: cluster.mayHashDifferently,
     hasHiddenWrites: history.gaps.size > 0,
     hasHadFault: cluster.calm.hasHadFault,
     requestTimeoutMs: Math.min(

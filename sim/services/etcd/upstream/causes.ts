@@ -95,6 +95,15 @@ export const purgedForOrphans: Matcher = (violation, { evidence }) => {
 /** A member had started with a stale database. Its keys, leases, users and members are all wrong since. */
 export const lostRename: Matcher = ({ atNs }, { evidence }) => evidence.staleDatabaseNs <= atNs;
 
+// --- Alarms
+
+/** The leader has raised CORRUPT because of the hash of a revision without keys. */
+export const emptyStoreAlarm: Matcher = ({ id, atNs }, { evidence }) =>
+  id === 'api/alarms' &&
+  evidence.processes
+    .flatMap((each) => each.logged('differingHash'))
+    .some((line) => line.ns <= atNs && evidence.emptyRevisions.has(Number(line['leader-revision'])));
+
 // --- Leases
 
 const leaseOf = ({ fields: { lease } }: Violation): bigint =>

@@ -143,7 +143,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
         machine.install(runtime, { version, restart: 'never' });
       }
     }
-    this.hasOneVersion = runtimes.size === 1;
+    // Releases hash the tombstones at a compacted revision differently.
+    this.mayHashDifferently = (revision) =>
+      runtimes.size > 1 || (evidence.emptyRevisions.has(revision) && issues.avoids('emptyHash'));
     for (const { endpoint } of this.clients) world.routes[endpoint] = this;
     world.boundaries.listen((boundary) => machines[boundary.machine - 1]?.onBoundary(boundary));
     world.observe(() => {

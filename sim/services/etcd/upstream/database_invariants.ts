@@ -31,6 +31,7 @@ import { unreadableIn } from '../invariants/ordering_invariants.ts';
 import {
   compactRevisionOf,
   type Comparison,
+  emptyRevisionsOf,
   replay,
   type Step,
   storedRevisionOf,
@@ -78,6 +79,8 @@ export interface DatabaseOwner {
   readonly config: MemberConfig;
   /** Returns the index of the last entry that it has begun to apply. */
   readonly appliedIndex: () => number;
+  /** Receives the revisions that `emptyRevisionsOf` finds. */
+  readonly emptyRevisions: Set<number>;
 }
 
 /** The database after one commit. */
@@ -256,6 +259,7 @@ export class DatabaseInvariants {
     this.state = typeof after === 'string' ? null : after;
     if (typeof after === 'string') return audit.onCorruptBackend(number, after);
     if (after === null) return;
+    for (const revision of emptyRevisionsOf(after.backend)) this.owner.emptyRevisions.add(revision);
     if (origin === 'commit') local.onConsistentIndex(number, after.index, appliedIndex());
     else local.onRestored(number, after.index);
     if (before === null) return;

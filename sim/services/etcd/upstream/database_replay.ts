@@ -144,6 +144,18 @@ export function storedRevisionOf(backend: Backend): number {
   return Math.max(newest, compactRevisionOf(backend, scheduledCompactKey));
 }
 
+/** Returns the revisions, from the compacted one on, at which a delete has left the store without keys. */
+export function emptyRevisionsOf(backend: Backend): number[] {
+  const [keys, empty] = [new Set<ByteString>(), new Set<number>()];
+  for (const [at, value] of recordsOf(backend, Buckets.key)) {
+    const { revision, tombstone } = parseRevisionKey(at);
+    keys[tombstone ? 'delete' : 'add'](decodeKey(value));
+    empty[keys.size === 0 ? 'add' : 'delete'](revision.main);
+  }
+  const compacted = compactRevisionOf(backend, scheduledCompactKey);
+  return [...empty].filter((revision) => revision >= compacted);
+}
+
 function requestOf(entry: Entry): InternalRaftRequest | null {
   const read = entry.type === EntryType.normal && entry.data.length > 0 ? entryRequests.of(entry) : null;
   return read?.kind === 'v3' ? read : null;

@@ -26,6 +26,7 @@ const messages = {
     'ignored out-of-date read index response; local node read indexes queueing up and waiting to be in sync with leader',
   ],
   blockedRaft: ['timed out sending read state'],
+  differingHash: ['Detected compaction hash mismatch'],
   serves: ['ready to serve client requests'],
 } as const;
 
@@ -99,6 +100,8 @@ export class Evidence {
   /** In the order of their starts. */
   readonly processes: ProcessEvidence[] = [];
   readonly powerLosses: PowerLoss[] = [];
+  /** The revisions at which a delete has left the store without keys. */
+  readonly emptyRevisions = new Set<number>();
   /** By index: the entry of the highest term. */
   readonly entries = new Map<number, TimedEntry>();
   /** The most bytes of committed entries that Raft hands over at once. */

@@ -17,6 +17,7 @@ export const triggers = {
   secondAlarmType: 'the activation of a second type of alarm',
   repeatedGrant: 'changed grants, and the check for duplicate ones, among ranges with one key',
   compactionAtZero: 'compactions to revision 0',
+  emptyHash: 'the comparison of the hashes of a revision without keys',
   indexAfterSnapshot: 'the check of the applied index right after a snapshot',
   keysOnlyLease: 'the check of leases in keys-only ranges',
   missedDuplicate: 'the check for duplicate keys in nested txns and open-ended deletes',
@@ -202,6 +203,13 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A compaction to revision 0 freezes the hash',
     releases: { 5: [5, Infinity], 6: unfixed, 7: unfixed },
     trigger: 'compactionAtZero',
+  },
+  {
+    id: 'etcd-empty-hash',
+    title: 'The hash of a revision without keys changes with its compaction',
+    releases: everywhere,
+    trigger: 'emptyHash',
+    matches: causes.emptyStoreAlarm,
   },
   {
     id: 'etcd-early-progress',

@@ -55,6 +55,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
       disk: this.disk,
       config: memberConfigs(clusterState.options)[number - 1] as MemberConfig,
       appliedIndex: () => this.latest?.evidence.appliedIndex ?? 0,
+      emptyRevisions: evidence.emptyRevisions,
     };
     this.database = new DatabaseInvariants(owner, clusterState.invariants, log);
   }

@@ -55,8 +55,9 @@ export class HeadersModel implements ApiModel {
     if (request.kind === 'hash_kv' && response.kind === 'hash_kv') {
       const { hash, compact_revision: compacted } = response.hash_kv;
       const revision = request.hash_kv.revision || header.revision;
-      if (this.settings.hasOneVersion && !this.settings.isDamaged)
-        expect('hash', hash, [this.hashes.getOrInsertComputed(`${compacted}..${revision}`, () => hash)]);
+      const first = this.hashes.getOrInsertComputed(`${compacted}..${revision}`, () => hash);
+      if (hash === first || !(this.settings.isDamaged || this.settings.mayHashDifferently(revision)))
+        expect('hash', hash, [first], String(revision));
       if (compacted < -1 || compacted > header.revision)
         expect('compact_revision', `${compacted}`, [`-1..${header.revision}`]);
     }

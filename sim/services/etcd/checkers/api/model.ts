@@ -78,8 +78,8 @@ export interface ApiSettings {
   readonly fastPpm: number;
   /** Whether a fault has damaged or swapped a disk. */
   readonly isDamaged: boolean;
-  /** Whether all members run the same release. Releases hash the same data differently. */
-  readonly hasOneVersion: boolean;
+  /** Whether the members' releases can give a revision several hashes. Call it only if two differ. */
+  readonly mayHashDifferently: (revision: number) => boolean;
   /** Whether a member wrote keys and granted or renewed leases itself, as its lock service does. */
   readonly hasHiddenWrites: boolean;
   readonly hasHadFault: boolean;

@@ -25,7 +25,7 @@ const settings = {
   compactsItself: false,
   fastPpm: 0,
   isDamaged: false,
-  hasOneVersion: true,
+  mayHashDifferently: (() => false) as (revision: number) => boolean,
   mayHaveJoined: false,
   hasHiddenWrites: false,
   hasHadFault: false,
@@ -780,7 +780,7 @@ it("bounds a hash's compacted revision by the store's", () => {
   expect(counts).toEqual([1, 0, 0, 1]);
 });
 
-it('requires one hash for the same revisions, from members of one release', () => {
+it('requires one hash for the same revisions, unless the release is known to have several', () => {
   const hashKv = (revision: number, compact_revision: number, hash: number, route = {}): Step =>
     call('hash_kv', { revision }, { compact_revision, hash }, route);
   const seconds = [hashKv(5, 2, 7, n2), hashKv(4, 2, 8), hashKv(5, 3, 8), hashKv(5, 2, 8, n2)];
@@ -790,7 +790,13 @@ it('requires one hash for the same revisions, from members of one release', () =
     [],
     ['etcd/accurate-status'],
   ]);
-  expect(violated([configure({ hasOneVersion: false }), hashKv(0, 2, 7), hashKv(5, 2, 8, n2)])).toEqual([]);
+  const excusing = (excused: number): string[] =>
+    violated([
+      configure({ mayHashDifferently: (each) => each === excused }),
+      hashKv(0, 2, 7),
+      hashKv(5, 2, 8),
+    ]);
+  expect([excusing(5), excusing(4)]).toEqual([[], ['etcd/accurate-status']]);
 });
 
 it('reports a frequent violation once, and the others too', () => {

@@ -169,6 +169,12 @@ function restarted(undoneRename: UndoneRename | null, violatedAt = 9): Sample {
   return sample;
 }
 
+function mismatched(revision: number): Sample {
+  const sample = new Sample().log(2, 'Detected compaction hash mismatch', { 'leader-revision': revision });
+  sample.evidence.emptyRevisions.add(5);
+  return sample.report(3, 'api/alarms');
+}
+
 const repeated = 'waiting for ReadIndex response took too long, retrying';
 const blocked = 'timed out sending read state';
 const discarded =
@@ -231,6 +237,7 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'an earlier violation': () => restarted({ snapshotIndex: 50, consistentIndex: 50 }, 7),
     },
   ],
+  'etcd-empty-hash': [() => mismatched(5), { 'a mismatch at a revision with keys': () => mismatched(6) }],
   'etcd-purge-gap': [
     () => corrupt().powerLoss(1, ['3.wal'], ['1.wal', '3.wal']),
     {

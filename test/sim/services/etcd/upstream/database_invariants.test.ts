@@ -50,7 +50,14 @@ function scriptedMember() {
   const [disk, log, invariants] = [newDisk(), new WrittenEntries(), new Invariants(1, () => 'n1')];
   const state = loadState(Backend.open(newDisk(), 'db', { stepToken: 1 }), config);
   let index = 0;
-  const owner = { number: 1, name: 'n1', disk, config, appliedIndex: () => index };
+  const owner = {
+    number: 1,
+    name: 'n1',
+    disk,
+    config,
+    appliedIndex: () => index,
+    emptyRevisions: new Set<number>(),
+  };
   const database = new DatabaseInvariants(owner, invariants, log);
   const edit = (change: (tx: BatchTx) => void): void => {
     change(state.backend.lock());

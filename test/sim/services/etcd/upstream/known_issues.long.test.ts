@@ -71,6 +71,25 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(runWith(snapshots, losing('keep'))).toMatchObject({ outcome: 'passed', known: undefined });
   });
 
+  it('changes the hash of a revision without keys, and of no other', () => {
+    const hashing = (...keys: string[]): Partial<EtcdScenario> => ({
+      durationMs: 500,
+      *workload({ etcd: client }) {
+        for (const key of keys) yield* client.put(bytes(key), bytes('v'));
+        const revision = keys.length + 2;
+        yield* client.compact(revision - 1, true);
+        yield* client.delete(bytes('a'));
+        yield* client.call({ kind: 'hash_kv', hash_kv: { revision } });
+        yield* client.compact(revision, true);
+        yield* client.call({ kind: 'hash_kv', hash_kv: { revision } });
+      },
+    });
+    const alone = { members: 1 };
+    expect(runWith(alone, hashing('a'))).toMatchObject({ violated: [], avoided: ['etcd-empty-hash'] });
+    expect(runWith(alone, hashing('a'), ['etcd-empty-hash']).violated).toEqual(['etcd/accurate-status']);
+    expect(runWith(alone, hashing('a', 'b'), ['etcd-empty-hash']).violated).toEqual([]);
+  });
+
   it('cuts a renewal short that races with a checkpoint', () => {
     const result = runWith(
       { members: 1, leaseCheckpoints: true, leaseCheckpointMs: 4000, knobs: { clientTimeoutMs: 9000 } },
