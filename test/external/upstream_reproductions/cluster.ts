@@ -54,11 +54,25 @@ export function start(
   return { child, stop, [Symbol.asyncDispose]: () => stop('SIGKILL') };
 }
 
-/** Sends a request to a member's JSON gateway, and retries it for 30 s. */
-export async function call(member: number, path: string, body: object): Promise<Record<string, unknown>> {
+/** Sends a request to a member's JSON gateway. */
+export function send(member: number, path: string, body: object, token?: string): Promise<Response> {
+  return fetch(`${clientUrl(member)}/v3/${path}`, {
+    method: 'POST',
+    headers: token === undefined ? {} : { authorization: token },
+    body: JSON.stringify(body),
+    signal: AbortSignal.timeout(10_000),
+  });
+}
+
+/** Like `send`, but retries for 30 s until the request succeeds. Returns the response's body. */
+export async function call(
+  member: number,
+  path: string,
+  body: object,
+  token?: string,
+): Promise<Record<string, unknown>> {
   for (const deadline = Date.now() + 30_000; Date.now() < deadline; await sleep(50)) {
-    const request = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(3000) };
-    const response = await fetch(`${clientUrl(member)}/v3/${path}`, request).catch(() => null);
+    const response = await send(member, path, body, token).catch(() => null);
     if (response?.ok === true) return (await response.json()) as Record<string, unknown>;
   }
   throw new Error(`n${member} does not respond to ${path}`);

@@ -270,6 +270,17 @@ export const blockedJoin: Matcher = ({ id, atNs, fields: { ms } }, { evidence })
       atNs - Number(ms) * nsPerMs <= (each.logged('serves')[0]?.ns ?? each.endNs),
   );
 
+/** While the promotion was owed, the leader rejected its token again and again. */
+export const retriedPromotion: Matcher = ({ id, atNs, fields: { request, ms } }, { evidence }) => {
+  if (id !== 'api/responsiveness' || request !== 'member promote') return false;
+  const sinceNs = atNs - Number(ms) * nsPerMs;
+  const rejections = evidence
+    .leadersWithin(sinceNs, atNs)
+    .flatMap((leader) => leader.logged('failedPromotion'))
+    .filter(({ ns, error }) => sinceNs <= ns && ns <= atNs && error === 'auth: invalid auth token');
+  return rejections.length > 1;
+};
+
 // --- Responses
 
 /** The longest wait of the Raft loop for a reader of its read state (etcd: internalTimeout). */

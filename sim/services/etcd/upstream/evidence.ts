@@ -27,6 +27,7 @@ const messages = {
   ],
   blockedRaft: ['timed out sending read state'],
   differingHash: ['Detected compaction hash mismatch'],
+  failedPromotion: ['failed to promote a member'],
   serves: ['ready to serve client requests'],
 } as const;
 

@@ -151,6 +151,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.blockedJoin,
   },
   {
+    id: 'etcd-promotion-loop',
+    title: 'A follower retries a promotion until its timeout if the leader has lost the token',
+    releases: everywhere,
+    matches: causes.retriedPromotion,
+  },
+  {
     id: 'etcd-needless-cancel',
     title: 'A snapshot cancels an idle watch that has missed nothing',
     releases: everywhere,

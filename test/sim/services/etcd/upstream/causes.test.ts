@@ -175,6 +175,11 @@ function mismatched(revision: number): Sample {
   return sample.report(3, 'api/alarms');
 }
 
+const promoting = (error: string, ...times: number[]) =>
+  times
+    .reduce((sample, at) => sample.log(at, 'failed to promote a member', { error }), new Sample())
+    .report(10, 'api/responsiveness', { member: 'n2', request: 'member promote', ms: 500 });
+
 const repeated = 'waiting for ReadIndex response took too long, retrying';
 const blocked = 'timed out sending read state';
 const discarded =
@@ -238,6 +243,14 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
     },
   ],
   'etcd-empty-hash': [() => mismatched(5), { 'a mismatch at a revision with keys': () => mismatched(6) }],
+  'etcd-promotion-loop': [
+    () => promoting('auth: invalid auth token', 9.6, 9.7),
+    {
+      'one rejection': () => promoting('auth: invalid auth token', 9.6),
+      'earlier rejections': () => promoting('auth: invalid auth token', 8, 9),
+      'another error': () => promoting('membership: ID not found', 9.6, 9.7),
+    },
+  ],
   'etcd-purge-gap': [
     () => corrupt().powerLoss(1, ['3.wal'], ['1.wal', '3.wal']),
     {
