@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type BrowserContext, type Page, chromium } from 'playwright-core';
 import { describe, it } from 'vitest';
-import { chromiumPath, chromiumRequired, missingBrowser } from './chromium.ts';
+import { chromiumPath, chromiumRequired, firefoxPath, missingBrowser } from './chromium.ts';
 import { waitMsMax } from '../../support/timeouts.ts';
 
 /** `describe` for browser tests. Without a browser they are skipped, or fail if DETCD_REQUIRE_ORACLES=1. */
@@ -38,6 +38,32 @@ const forgetLearner = `try {
   sessionStorage.isOpen = true;
 } catch {}`;
 
+const launchOptions = { headless: true, timeout: waitMsMax, viewport: { width: 1600, height: 900 } };
+
+/**
+ * Drives an ordinary Firefox through WebDriver BiDi. That takes Playwright 1.64, because later releases need
+ * `emulation.setMediaFeaturesOverride`, which Firefox ESR 153 lacks.
+ */
+async function launchFirefox(executablePath: string, profile: string): Promise<BrowserContext> {
+  const { firefox } = await import('playwright-for-firefox');
+  const context = await firefox.launchPersistentContext(profile, {
+    ...launchOptions,
+    channel: 'moz-firefox',
+    executablePath,
+    firefoxUserPrefs: {
+      // Without DNS and a proxy, it reaches no remote service.
+      'network.dns.disabled': true,
+      'network.trr.mode': 5,
+      'network.proxy.type': 0,
+      'network.captive-portal-service.enabled': false,
+      'dom.push.connection.enabled': false,
+      // A page cannot emulate this.
+      'ui.prefersReducedMotion': 1,
+    },
+  });
+  return context as unknown as BrowserContext;
+}
+
 /** A headless browser with a temporary profile, which `close` removes. */
 export class TestBrowser {
   private readonly context: BrowserContext;
@@ -46,15 +72,15 @@ export class TestBrowser {
   private constructor(context: BrowserContext, profile: string) {
     this.context = context;
     this.profile = profile;
+    context.setDefaultTimeout(waitMsMax);
   }
 
   static async launch(): Promise<TestBrowser> {
     const profile = mkdtempSync(join(tmpdir(), 'detcd-browser-'));
+    if (firefoxPath !== undefined) return new TestBrowser(await launchFirefox(firefoxPath, profile), profile);
     const context = await chromium.launchPersistentContext(profile, {
+      ...launchOptions,
       executablePath: chromiumPath,
-      headless: true,
-      timeout: waitMsMax,
-      viewport: { width: 1600, height: 900 },
       args: [
         '--no-sandbox',
         '--disable-gpu',
@@ -67,7 +93,6 @@ export class TestBrowser {
         '--host-resolver-rules=MAP classroom.test 127.0.0.1',
       ],
     });
-    context.setDefaultTimeout(waitMsMax);
     return new TestBrowser(context, profile);
   }
 

@@ -2,6 +2,9 @@ import { existsSync } from 'node:fs';
 
 export const chromiumPath = process.env['CHROMIUM_PATH'] ?? '/usr/bin/chromium';
 
+/** If set, the tests run in this Firefox instead of Chromium. */
+export const firefoxPath = process.env['FIREFOX_PATH'];
+
 /** If true, browser tests fail without a browser instead of being skipped. */
 export { oraclesRequired as chromiumRequired } from '../../support/oracle.ts';
 

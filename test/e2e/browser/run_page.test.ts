@@ -44,15 +44,14 @@ describePage('a run’s page', (stage) => {
   it("releases a run's memory after leaving it", async () => {
     stage.files.trace('small.detcd', { events: 5000 });
     const { page } = await stage.browser.open(`${stage.home}#${link}`);
-    // `waitForSelector` would keep a handle to the element, and so prevent GC.
-    await page.locator('.facts').first().waitFor();
+    // A selector would keep a handle to the element, and so prevent GC.
+    await page.waitForFunction(`document.querySelector('.facts') !== null`);
     await page.evaluate(`window.left = new WeakRef(document.querySelector('.timeline'))`);
     await page.evaluate(`location.hash = ''`);
     await page.locator('.entry-card').first().waitFor();
-    const session = await page.context().newCDPSession(page);
     await expect
       .poll(async () => {
-        await session.send('HeapProfiler.collectGarbage');
+        await page.requestGC();
         return page.evaluate('window.left.deref() === undefined');
       })
       .toBe(true);
