@@ -199,7 +199,12 @@ describe('learners', () => {
     const learner = cluster.join(4);
     const deliver = cluster.deliver.bind(cluster);
     cluster.deliver = (to, message) =>
-      deliver(to, to === learner ? { ...message, commit: Math.min(message.commit, addedAt - 1) } : message);
+      deliver(
+        to,
+        to === learner && 'commit' in message
+          ? { ...message, commit: Math.min(message.commit, addedAt - 1) }
+          : message,
+      );
     cluster.run(2000);
     expect(learner.member.state?.membership.version).toBeTypeOf('string');
     expect(learner.member.hasJoined).toBe(false);

@@ -85,6 +85,8 @@ describePage('the start page', (stage) => {
     await page.locator('.entry-card').first().click();
     await page.waitForSelector('.lesson-cards + .for-teachers');
     expect(await page.locator('.lesson-card').count()).toBe(lessons.length);
+    // Firefox loads a lazy image only when it is nearly in view.
+    await page.locator('.lesson-card img').first().scrollIntoViewIfNeeded();
     await page.waitForFunction(`document.querySelector('.lesson-card img').naturalWidth === 480`);
     expect(await accessProblems(page)).toEqual([]);
     expect(errors).toEqual([]);
