@@ -46,7 +46,11 @@ export interface ProbeResult {
   readonly isRunaway: boolean;
 }
 
-const forcedEvaluationsMax = 20_000;
+/**
+ * The most outcomes that a trial changes. Forcing can keep a loop or a recursion from ending, and each round
+ * may double its data. V8 aborts the whole process if a program exhausts its memory.
+ */
+const forcedEvaluationsMax = 16;
 
 /** The probe of one run, in one thread. */
 export class ConditionProbe implements ProbeResult {
