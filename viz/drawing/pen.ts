@@ -33,7 +33,8 @@ export type Pen = Pick<
   hatch?(color: string, spacing: number, lineWidth: number): string;
 };
 
-const tiles = new Map<string, CanvasPattern>();
+/** In Firefox, a pattern keeps its canvas alive, and with it the whole page of a run. */
+const tilesByPen = new WeakMap<Pen, Map<string, CanvasPattern>>();
 
 /** Returns a cached pattern of diagonal lines. */
 export function hatch(
@@ -45,6 +46,8 @@ export function hatch(
 ): CanvasPattern | string {
   if (context.hatch !== undefined) return context.hatch(color, spacing, lineWidth);
   const name = `${color}/${spacing}/${lineWidth}/${ratio}`;
+  const tiles = tilesByPen.get(context) ?? new Map<string, CanvasPattern>();
+  tilesByPen.set(context, tiles);
   const known = tiles.get(name);
   if (known !== undefined) return known;
   const tile = document.createElement('canvas');

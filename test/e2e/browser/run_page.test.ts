@@ -51,8 +51,7 @@ describePage('a run’s page', (stage) => {
     await page.locator('.entry-card').first().waitFor();
     await expect
       .poll(async () => {
-        // Firefox frees an element in several rounds, and `deref` makes it start again.
-        for (let round = 0; round < 5; round++) await page.requestGC();
+        await page.requestGC();
         return page.evaluate('window.left.deref() === undefined');
       })
       .toBe(true);
