@@ -90,7 +90,8 @@ function tableLines(
   const rows = steps.map(({ atNs, actor, what }) => ({
     time: formatShortTime(atNs),
     actor: printable(actor),
-    what,
+    // A body without spaces cannot be wrapped, and would fill the screen.
+    what: what.replaceAll(/\S{200,}/g, (word) => abridge(word, 60)),
   }));
   const widthOf = (column: 'time' | 'actor'): number => Math.max(...rows.map((row) => row[column].length));
   return rows.flatMap(({ time, actor, what }) =>
