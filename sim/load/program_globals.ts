@@ -11,8 +11,8 @@ import { currentLoop } from '../runtimes/callback/event_loop.ts';
 /** Node's other globals are not enumerable, whereas an assignment creates one that is. */
 const enumerableGlobals = new Set<PropertyKey>([
   ...['Immediate', 'Interval', 'Timeout'].flatMap((name) => [`set${name}`, `clear${name}`]),
-  ...['queueMicrotask', 'structuredClone', 'atob', 'btoa', 'fetch'],
-  ...['performance', 'crypto', 'navigator', 'localStorage', 'sessionStorage'],
+  ...'queueMicrotask structuredClone atob btoa fetch performance crypto navigator sessionStorage'.split(' '),
+  'localStorage',
 ]);
 const keysOfProcess = new Set(Reflect.ownKeys(process));
 

@@ -195,7 +195,7 @@ it('a program from a file runs its promises, and those of its packages', { tags:
   run('exit');
   expect.soft(Math).not.toHaveProperty('ranAfterExit');
   // The second boot sees nothing that the first one has stored, and neither does detcd.
-  expect.soft(logsOf('globals')).toEqual(Array(2).fill(['listener', '2,2,entry,x,1']).flat());
+  expect.soft(logsOf('globals')).toEqual(['listener', '2,2,entry,x,1', 'listener', '2,2,entry,x,1']);
   expect
     .soft(['boots' in globalThis, process.listenerCount('SIGUSR2'), process.env['DETCD_BOOTS']])
     .toEqual([false, 0, undefined]);
