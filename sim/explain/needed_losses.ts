@@ -95,7 +95,7 @@ export function historyOf(
   let wasSyncing = false;
   for (let event = loss.event - 1; event >= 0 && (change === undefined || sync === undefined); event--) {
     const found = trace.lanes[event] === loss.lane ? changeOf(capture, event) : undefined;
-    // What an earlier power loss has left is durable.
+    // The data that survived an earlier power loss is durable.
     if (trace.lanes[event] === loss.lane && trace.kinds[event] === Kind.crash && change === undefined) break;
     if (change === undefined && trace.lanes[event] === loss.lane && trace.kinds[event] === Kind.syncStart)
       wasSyncing ||= trace.text(event, argument('syncStart', 'file')) === syncPath;
