@@ -103,17 +103,6 @@ export function timesOf(cases: readonly CaseResult[]) {
   });
 }
 
-export const timesByCase: ReportView = ({ sets }) =>
-  sets.map(({ cases }) => [
-    ['Case', 'Bug', 'Searches that found it', 'CPU seconds for each find'],
-    ...timesOf(cases).map(({ name, found, searches, cpuSeconds }) => [
-      name,
-      originOf(name),
-      `${found} of ${searches}`,
-      cpuSeconds?.toFixed(0) ?? 'MISSED',
-    ]),
-  ]);
-
 /**
  * Returns the hits per CPU minute of each bug over all first seeds, and then of `all` bugs. A hit is a run
  * that showed the bug.

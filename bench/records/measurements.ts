@@ -1,13 +1,6 @@
 // The measurements that the docs publish. A page shows one between the lines `<!-- record: NAME -->` and
 // `<!-- end of record -->`. `npm run record -- NAME` measures it again.
-import {
-  hitTotals,
-  mutantTotals,
-  runsByOrigin,
-  scoreboard,
-  timesByCase,
-  type ReportView,
-} from './bug_report.ts';
+import { hitTotals, mutantTotals, runsByOrigin, scoreboard, type ReportView } from './bug_report.ts';
 import { huntedPath, huntedSource } from './hunted.ts';
 
 export interface Measurement {
@@ -25,14 +18,6 @@ export interface Measurement {
   usesGo?: true;
   /** For a record that is a source file, and has no block in the docs. */
   module?: { path: string; source: typeof huntedSource };
-}
-
-/** Shows the table of a built-in comparison. */
-function study(name: string) {
-  return {
-    command: `npx detcd compare ${name} --seeds 12`,
-    lines: [/^ +(?:runs +)?median .*(?:\n(?! {2}report ).+)+/gm],
-  };
 }
 
 /**
@@ -93,7 +78,11 @@ export const measurements: Record<string, Measurement> = {
   },
   porcupine: {
     command: 'npm run bench -- porcupine',
-    table: aligned('History', 'Checker', 'Verdict', 'Wall seconds', 'CPU seconds', 'Peak MB'),
+    table: {
+      columns: ['History', 'Checker', 'Verdict', 'Wall seconds', 'Peak MB'],
+      // A loss, a tie, and a win of each kind.
+      row: /^(Jepsen's etcd logs|200,000 .*?|1,000,000 .*?|5,000 on 1 key) {2,}(\w+) {2,}(.+?) {2,}(\S+) +\S+ +(\d+)$/gm,
+    },
     usesGo: true,
   },
   scaling: {
@@ -109,36 +98,9 @@ export const measurements: Record<string, Measurement> = {
   },
   outages: outages('npm run bench -- outages'),
   partitions: outages('npm run bench -- outages --partitions'),
-  'trace-size': {
-    command: 'npm run bench -- sim',
-    table: {
-      columns: ['Size of', 'Bytes per event'],
-      row: /^sim +(trace file.*?) {2,}(\S+) bytes per event/gm,
-    },
-  },
-  serve: {
-    command: 'npm run bench -- real',
-    table: {
-      columns: ['Workload', 'etcd, requests/s', 'detcd, requests/s', 'Ratio'],
-      row: /^(.+)\n {2}etcd +(\d+) .*\n {2}detcd +(\d+) .*\n {2}throughput (\S+)/gm,
-    },
-  },
-  blocking: {
-    command: 'node test/core/serve/blocking.ts',
-    table: { columns: ['Operation', 'Longest delay'], row: /^(.+?) +longest +(\d+ ms)/gm },
-  },
-  fleet: {
-    command: 'npm run bench -- fleet',
-    lines: [/^\d+ workers: \S+ ms a batch/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
-  },
+
   programs: { command: 'npm run bench -- bugs programs --warm --json', view: runsByOrigin },
-  'hard-bugs': {
-    command: 'npm run bench -- bugs hard --cpu 60 --twins 0 --warm --json',
-    view: timesByCase,
-    // A twin of a replicated system has other bugs.
-    showsFailures: true,
-    usesGo: true,
-  },
+
   replicated: {
     command: 'npm run bench -- bugs replicated --cpu 3 --rate --warm --json',
     view: hitTotals,
@@ -163,12 +125,9 @@ export const measurements: Record<string, Measurement> = {
     lines: [/^(?:PASSED|FAILED|INCONCLUSIVE|\S+ +[\d,]+ runs? from seed) .*/gm],
     showsFailures: true,
   },
-  capacity: study('capacity'),
-  detection: study('detection'),
-  failover: study('failover'),
-  memberlist: {
-    command: 'cd examples/memberlist && node detection.js',
-    lines: [/^first detection .*/gm, /^false positives, .*/gm],
+  failover: {
+    command: 'npx detcd compare failover --seeds 12',
+    lines: [/^ +(?:runs +)?median .*(?:\n(?! {2}report ).+)+/gm],
   },
   'node-suite': {
     command: 'npm run suite -- node-suite',

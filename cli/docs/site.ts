@@ -20,7 +20,7 @@ const searchPath = 'docs/search.json';
 const searchWeights: readonly (readonly [path: RegExp, weight: number])[] = [
   [/CHANGELOG|ARCHITECTURE|CONTRIBUTING|\/contributing\//, 0],
   [/\/api\/(?:detcd-|nested-types|etcd-commands)/, 0.4],
-  [/\/api\/|fault-kinds/, 0.7],
+  [/\/api\//, 0.7],
   [/\/tutorials\/|\/how-to\//, 1.1],
 ];
 

@@ -65,7 +65,7 @@ export function forkOptions(): Option[] {
   return [
     new Option(
       '--inject <JSON>',
-      `a fault from docs/reference/fault-kinds.md, such as ${example}, at T or at its "atMs" (repeatable)`,
+      `a fault from docs/api/fault-kinds.md, such as ${example}, at T or at its "atMs" (repeatable)`,
     ).argParser(repeated),
     new Option(
       '--rest <WHAT>',

@@ -11,7 +11,7 @@
  *     nemesisMethods, parameters      how a script injects it
  *     menu, draw                      how the viewer and the default nemesis inject it
  *     family                          the name by which users select it and reports count it
- *     does, whyNotDrawn               its rows in docs/reference/fault-kinds.md and faults.md
+ *     does, whyNotDrawn               its rows in docs/api/fault-kinds.md
  *
  * The record's module also declares and documents its nemesis methods, in an interface. Give a new fault's
  * method the name of its kind. Where the two differ, both stay, because users' files contain both.
@@ -74,7 +74,7 @@ export interface FaultType<Kind extends string, Of extends Fields, Methods, Cont
  */
 export interface FaultRules<Action, Methods, Context> {
   /**
-   * The fault's description in docs/reference/fault-kinds.md.
+   * The fault's description in docs/api/fault-kinds.md.
    * @internal
    */
   readonly does?: string;

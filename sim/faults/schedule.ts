@@ -99,7 +99,7 @@ type ActionIn<Of> = Of extends {
   : never;
 
 /**
- * A fault without its time: its `kind` (docs/reference/fault-kinds.md), and the parameters of that kind.
+ * A fault without its time: its `kind` (docs/api/fault-kinds.md), and the parameters of that kind.
  */
 export type FaultAction = ActionIn<KnownFaults[keyof KnownFaults][number]>;
 

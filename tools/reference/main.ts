@@ -22,6 +22,7 @@ install(import.meta.dirname);
 // These modules need packages that may only just have been installed.
 const { apiPages } = await import('./api_pages.ts');
 const { commandPages } = await import('./command_pages.ts');
+const { tablePages } = await import('./table_pages.ts');
 
 const environment = [
   '# Environment variables',
@@ -34,7 +35,7 @@ const environment = [
 
 const notice = '<!-- Generated from the code by `npm run reference`. Do not edit. -->';
 const pages = new Map(
-  Object.entries({ ...(await apiPages()), ...(await commandPages()), environment }).map(
+  Object.entries({ ...(await apiPages()), ...(await commandPages()), ...tablePages(), environment }).map(
     ([name, markdown]) => [
       `${name}.md`,
       `${notice}\n\n${markdown.replaceAll(/(?<=[ (])docs\/([\w/-]+\.md)/g, '[$&](../$1)')}\n`,

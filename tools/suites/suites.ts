@@ -131,7 +131,7 @@ export const runners: Record<string, Runner> = {
 };
 
 const everything = /[^]+/g;
-const tableRows = /^\|.*/gm;
+const listItems = /^- .*/gm;
 const codeBlocks = /^```\w+\n[^]*?^```$/gm;
 /** The blocks and the inline commands that test/e2e/package/documents.ts runs. */
 const runnable = /^```(?!text|typescript|diff)\w+\n[^]*?^```$|`npx\sdetcd\s[^`]+`/gm;
@@ -389,14 +389,14 @@ export const suites: Record<string, Suite> = {
     cpuMinutes: 13,
     command: 'npm run suite -- compatibility',
     inputs: [...usual, 'engines', 'test/external/compatibility/'],
-    pages: { 'docs/reference/compatibility.md': tableRows },
+    pages: { 'docs/reference/compatibility.md': listItems },
     needsEngines: true,
   },
   'compatibility-go': {
     cpuMinutes: 7,
     command: 'npm run suite -- compatibility-go',
     inputs: [...usual, 'go', 'engines', 'test/external/go_compatibility/'],
-    pages: { 'docs/reference/go-compatibility.md': tableRows },
+    pages: { 'docs/reference/go-compatibility.md': listItems },
     needsEngines: true,
   },
   'fuzz-corpus': {

@@ -113,8 +113,7 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
   'lost-entry': {
     source: {
       commands: [
-        'detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/bug',
-        'detcd shrink runs/bug/trace.detcd --property raft/durable-state --out runs/shrunk',
+        'detcd shrink power-failure --seed 1 --duration 3s --bug respond-before-fsync --out runs/shrunk',
       ],
     },
     shows: [/before its disk has it/, /restarts without entry/],

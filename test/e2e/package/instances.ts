@@ -13,7 +13,7 @@ const peer = 'http://127.0.0.1:22480';
 export const instances: Readonly<Record<string, string>> = {
   'CONTRIBUTING.md': `
 DETCD_UPDATE=1 npm test -- test/sim/services/etcd/corpus.test.ts
-DETCD_UPDATE=1 npx vitest run test/core/serve/proto.test.ts test/sim/faults/records.test.ts`,
+DETCD_UPDATE=1 npx vitest run test/core/serve/proto.test.ts`,
   'docs/concepts/bug-finding.md': `
 npx detcd etcd bugs hunt respond-before-fsync --seeds 3`,
   'docs/how-to/fleet.md': `
@@ -33,8 +33,7 @@ npx detcd export mine/trace.detcd --out mine.jsonl`,
 cd raft-lab && npx detcd lab test elections  # fails`,
   'docs/reference/scenarios.md': `
 npx detcd run power-failure --seed 1 --members 3 --clients 2 --duration 5s --bug respond-before-fsync --history h.jsonl  # either
-npx detcd check h.jsonl  # either
-npx detcd run ./zone-loss.ts --verbose`,
+npx detcd check h.jsonl  # either`,
   'docs/how-to/serve.md': `
 npx detcd etcd serve --help
 npx detcd etcd ctl endpoint hashkv --cluster
@@ -71,7 +70,7 @@ etcdctl --endpoints 127.0.0.1:22579 endpoint hashkv`,
 };
 
 /** The commands of docs/concepts/real-bugs.md. */
-const realBugCommands = ['etcd-watch', 'qos2', 'split-utf8', 'lost-ack', 'atomic-rename'].map((name) => [
+const realBugCommands = ['etcd-watch', 'qos2'].map((name) => [
   `node bench/bugs/programs/libraries/${name}/real.mjs`,
   'test/external/oracle/real_bugs.oracle.test.ts runs it',
 ]);

@@ -32,6 +32,7 @@ export interface App {
 
 export interface Case {
   packages: [string, ...string[]];
+  /** The feature that the program uses. */
   does: string;
   program?: string | undefined;
   app?: App;

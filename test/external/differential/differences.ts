@@ -1,6 +1,7 @@
 /**
- * Intentional differences from etcd 3.4. Each has an entry with the same name in
- * docs/reference/etcd-differences.md.
+ * Intentional differences from etcd 3.4. Most follow a fix in a later etcd. detcd also survives the invalid
+ * requests that crash 3.4, treats an empty `range_end` as absent, and rejects an unknown sort order and a
+ * password of more than 72 bytes.
  */
 import { errors, grpcCodes } from '../../../core/api/errors.ts';
 import type { RequestOp } from '../../../core/api/kv.ts';
@@ -52,6 +53,7 @@ const openEndedDelete = (op: RequestOp): boolean =>
     ? op.delete_range.range_end === '\0'
     : op.kind === 'txn' && operations(op).some(openEndedDelete);
 
+// detcd ignores the stale token.
 export const signingInWithAToken: Difference = { name: 'authenticating with an invalid token' };
 
 const authRefusals: readonly string[] = [
@@ -101,38 +103,47 @@ export const tokensWhileAuthIsOff: Difference = { name: 'tokens while auth is di
 
 export const differences: readonly Difference[] = [
   {
+    // detcd rejects a txn that also puts a key in that range.
     name: 'duplicate keys with an open-ended delete',
     skipsEtcd: ({ request, ours }) =>
       isError(ours, errors.duplicateKey) && operations(request).some(openEndedDelete),
   },
   {
+    // detcd's result does not depend on their position.
     name: 'duplicate keys in nested transactions',
     skipsEtcd: ({ request, ours }) =>
       isError(ours, errors.duplicateKey) && operations(request).some(nestedTxn),
   },
   {
+    // detcd refuses to grant a range that ends before it starts.
     name: 'permissions on empty ranges',
     skipsEtcd: ({ request, ours }) =>
       request.kind === 'role_grant_permission' && isError(ours, errors.invalidAuthManagement),
   },
   {
+    // detcd rejects the watch as compacted.
     name: 'watching from a negative revision',
     skipsWatch: (request) => request.kind === 'create' && (request.create.start_revision ?? 0) < 0,
   },
   {
+    // A watch from that revision receives it.
     name: 'a delete at the compact revision',
     skipsWatch: (request, names) =>
       request.kind === 'create' && names.mayBeCompactedDelete(request.create.start_revision ?? 0),
   },
   {
+    // detcd sends no progress notification on that stream.
     name: 'progress with a future watcher',
     skipsWatch: (request, names) => request.kind === 'progress' && names.watchesFuture,
   },
   {
+    // detcd ignores a progress request if the stream has no watcher, or a compacted one that the client has
+    // not canceled.
     name: 'progress without a live watcher',
     skipsWatch: (request, _names, received) => request.kind === 'progress' && ignoresProgress(received),
   },
   {
+    // Status, HashKV and Snapshot have them, and the response to Alarm has a header.
     name: 'fields of etcd 3.6',
     as34(ours) {
       if (ours.kind === 'alarm') return { kind: 'alarm', alarm: { alarms: ours.alarm.alarms } };
@@ -142,6 +153,7 @@ export const differences: readonly Difference[] = [
     },
   },
   {
+    // detcd always returns "Peer URLs already exists".
     name: 'a member added twice',
     explains: ({ request, ours }, theirs) =>
       request.kind === 'member_add' &&
@@ -149,6 +161,7 @@ export const differences: readonly Difference[] = [
       isError(theirs, errors.memberExists),
   },
   {
+    // detcd returns the hash instead of an error.
     name: 'HashKV at the compact revision',
     explains: ({ request, ours }, theirs) =>
       request.kind === 'hash_kv' &&
@@ -157,11 +170,13 @@ export const differences: readonly Difference[] = [
       isError(theirs, errors.compacted),
   },
   {
+    // detcd rejects them during a CORRUPT alarm.
     name: 'reads of a corrupt cluster',
     explains: ({ request, ours }) =>
       isError(ours, errors.corrupt) && isRequestOp(request) && isReadOnly(request),
   },
   {
+    // They have the same message and code as for other requests.
     name: 'auth errors of maintenance requests',
     explains: ({ request, ours }, theirs) =>
       ['alarm', 'defragment', 'hash_kv'].includes(request.kind) &&
@@ -171,6 +186,7 @@ export const differences: readonly Difference[] = [
       theirs.message.replace('auth: ', 'etcdserver: ') === ours.message,
   },
   {
+    // CORRUPT takes precedence, and NOSPACE stays until it is disarmed.
     name: 'both alarm types at once',
     skipsBoth: (request, names) =>
       isActivation(request) &&
@@ -178,45 +194,55 @@ export const differences: readonly Difference[] = [
         (request.alarm.alarm === 'NOSPACE' && names.hasAlarm('CORRUPT'))),
   },
   {
+    // detcd still lists it as a learner.
     name: 'updating the peer URLs of a learner',
     skipsBoth: (request, names) =>
       request.kind === 'member_update' && names.isLearner(request.member_update.ID),
   },
   {
+    // detcd does not raise them.
     name: 'alarms of type NONE',
     skipsBoth: (request) => isActivation(request) && request.alarm.alarm === 'NONE',
   },
   {
+    // The user can no longer authenticate.
     name: 'changing to an empty password',
     skipsBoth: (request) =>
       request.kind === 'user_change_password' && request.user_change_password.password === '',
   },
   {
+    // detcd still checks permissions.
     name: 'auth during an alarm',
     skipsBoth: (request, names) =>
       (names.authIsOn && isActivation(request)) ||
       (request.kind === 'auth_enable' && (names.hasAlarm('NOSPACE') || names.hasAlarm('CORRUPT'))),
   },
   {
+    // detcd rejects nested puts too.
     name: 'NOSPACE in nested transactions',
     skipsEtcd: ({ request, ours }) => isError(ours, errors.noSpace) && operations(request).some(nestedTxn),
   },
   {
+    // detcd also checks nested txns, and the `prev_kv` and lease of puts, unless a 3.4 member proposed them.
     name: 'permission checks in transactions',
     skipsEtcd: ({ request, ours }) =>
       isError(ours, errors.permissionDenied) && operations(request).some(isCheckedByUsOnly),
   },
   {
+    // detcd checks the start key.
     name: 'permission checks on empty ranges',
     skipsBoth: (request, names) => names.authIsOn && isRequestOp(request) && hasEmptyRange(request),
     skipsWatch: (request, names) => names.authIsOn && hasEmptyRange(request),
   },
   {
+    // detcd checks the whole range, not only the first key.
     name: 'permission checks on open-ended watches',
     skipsWatch: (request, names) =>
       names.authIsOn && request.kind === 'create' && request.create.range_end === '\0',
   },
   {
+    // Compaction, changing alarms and leadership transfer need root. Leases, the member list and status need
+    // a token. A lease also needs permission on its keys.
     name: 'permissions that 3.4 does not require',
     skipsEtcd: ({ request, ours }) => isRefusedByAuth(ours) && freeIn34.has(request.kind),
   },

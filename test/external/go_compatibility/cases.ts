@@ -11,6 +11,7 @@ import { etcd, postgres, redis, type Machines } from 'detcd';
 export interface GoCase {
   program: string;
   modules: string[];
+  /** The feature that the program uses. */
   does: string;
   path?: string;
   count?: number;

@@ -9,8 +9,8 @@ import { replicationFaults } from '../../../sim/services/postgres/faults.ts';
 import { noDiskFaults } from '../../../sim/world/disk/faults.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 
-const reference = readFileSync(new URL('../../../docs/reference/faults.md', import.meta.url), 'utf8');
-const table = /^\| Not drawn[^]*?\n\n/m.exec(reference)?.[0] ?? '';
+const reference = readFileSync(new URL('../../../docs/api/fault-kinds.md', import.meta.url), 'utf8');
+const table = /^\| Not drawn[^]*/m.exec(reference)?.[0] ?? '';
 const excused = table.split('\n').flatMap((row) => row.split('|')[1]?.match(/(?<=`)\w+(?=`)/g) ?? []);
 
 /** The fields that select one of several operations. */

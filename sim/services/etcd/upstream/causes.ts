@@ -1,6 +1,6 @@
 /**
  * Recognizes the known issues that a run cannot avoid. Each matcher ties the lease, watch or member of one
- * violation to a recorded fact of the issue's cause. docs/reference/upstream-findings.md explains the causes.
+ * violation to a recorded fact of the issue's cause.
  */
 import { errors } from '../../../../core/api/errors.ts';
 import { hasWritten } from '../checkers/store/writes.ts';

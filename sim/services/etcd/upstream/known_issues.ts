@@ -1,6 +1,7 @@
 /**
- * The known bugs of upstream etcd's tested releases (releases.ts). docs/reference/upstream-findings.md
- * describes them, and issue_filter.ts applies them to a run. Delete an issue once all of them have its fix.
+ * The known bugs of upstream etcd's tested releases (releases.ts). causes.ts and the scripts in
+ * test/external/upstream_reproductions explain them, and issue_filter.ts applies them to a run. Delete an issue
+ * once all of the releases have its fix.
  *
  * A run avoids an issue's trigger if it can. A trigger excuses nothing: only a matcher does, which recognizes
  * the issue by its cause. An issue with neither fails a run like a new bug.
@@ -115,18 +116,21 @@ export const knownIssues: readonly KnownIssue[] = [
     trigger: 'unknownSortTarget',
   },
   {
+    // Only the type that was raised last is enforced, and none once either is disarmed.
     id: 'etcd-second-alarm',
     title: 'Raising or disarming one type of alarm stops the enforcement of the other',
     releases: { 5: unfixed },
     trigger: 'secondAlarmType',
   },
   {
+    // A grant is compared only with the role's first permission for that key.
     id: 'etcd-repeated-grant',
     title: 'A grant does not replace a permission if the role has another one with the same key',
     releases: everywhere,
     trigger: 'repeatedGrant',
   },
   {
+    // A start does not validate the membership changes that it replays, but takes their URLs into memory.
     id: 'etcd-rejected-update',
     title: 'A member that restarts applies an update of peer URLs that the cluster has rejected',
     releases: { 7: unfixed },

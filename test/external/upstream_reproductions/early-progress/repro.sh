@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A progress response arrives after the confirmation of a new watch, but before that watch's past events.
+# The client takes that progress to cover the new watch. This is what remains of etcd#15220.
 source "$(dirname "$0")/../cluster.sh"
 
 start_cluster 1

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A member that has not applied a sign-in yet rejects its token, instead of waiting for it.
+# A simple token names the last entry before its sign-in, and the member waits only for that entry.
 source "$(dirname "$0")/../cluster.sh"
 
 flags=(--bcrypt-cost 4)

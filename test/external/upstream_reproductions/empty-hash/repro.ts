@@ -1,5 +1,8 @@
 #!/usr/bin/env node
-/** A member reports two hashes for the same revisions, if a delete has left its store without keys. */
+/**
+ * A member reports two hashes for the same revisions, if a delete has left its store without keys. The hash
+ * skips the changes that the last compaction has made unreachable only if some key is left.
+ */
 import { call, main, print, start } from '../cluster.ts';
 
 await main('the hash of a revision changed with its compaction', async (directory) => {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A txn whose range fails is rejected by the member that serves it, but applied by the others.
+# Only the member that serves a txn evaluates its ranges, so the members' data diverges for good.
 source "$(dirname "$0")/../cluster.sh"
 
 start_cluster 3

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A keys-only range omits the leases of the keys.
+# etcd 3.7 answers such a range from its index.
 source "$(dirname "$0")/../cluster.sh"
 
 start_cluster 1

@@ -1,6 +1,8 @@
 #!/usr/bin/env node
 /**
- * A follower loses acknowledged writes if it loses power just after it has installed a snapshot.
+ * A follower loses acknowledged writes if it loses power just after it has installed a snapshot. It
+ * renames the received database without syncing the directory, and its old database gets the snapshot's index
+ * when it is closed. ext4 undoes the rename for up to 5 s, and the member then takes the old one to be current.
  *
  * The follower keeps its data in a loop image, and a copy of the mounted image is what a power loss leaves.
  * So the script needs Linux, root and the filesystem's mkfs. XFS keeps the rename, and serves as a control.

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A follower that installs a snapshot cancels an idle watch as compacted, although it has already reported
 # progress beyond the compacted revision to that watch.
+# This limitation is what remains of etcd#15271.
 source "$(dirname "$0")/../cluster.sh"
 
 flags=(--snapshot-count 50 --snapshot-catchup-entries 2 --watch-progress-notify-interval 1s)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A crash between writing a snapshot's file and recording it in the WAL leaves an orphaned file. The purge
 # counts orphans, so it removes the last usable snapshot. After one more crash, the member cannot start.
+# v3.7.5 starts from the WAL's record, and is not affected. etcd#19601 has the same symptom.
 source "$(dirname "$0")/../cluster.sh"
 
 needs_failpoints

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A member repeats a ReadIndex request every 500 ms, but takes only the first response. The later ones fill
 # a channel that nothing reads, and the Raft loop then waits 1 s for each that it cannot hand over.
+# This is what remains of etcd#6891.
 source "$(dirname "$0")/../cluster.sh"
 
 flags=(--election-timeout 10000)

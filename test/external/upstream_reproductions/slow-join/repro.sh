@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # When one voter grows to two, the cluster is unavailable for a request timeout.
+# A joining member asks whether a downgrade is in progress, and that linearizable read needs the member
+# itself.
 source "$(dirname "$0")/../cluster.sh"
 
 start_cluster 1

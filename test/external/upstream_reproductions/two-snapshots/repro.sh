@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A member that receives a second snapshot before it has opened the first one deletes that, and panics.
+# When it saves a snapshot, it deletes the database files of older ones.
 source "$(dirname "$0")/../cluster.sh"
 
 needs_failpoints

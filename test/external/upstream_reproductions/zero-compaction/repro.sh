@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # After a compaction to revision 0, HashKV returns the hash of that moment as the current one.
+# A restarted member forgets it, so the periodic corruption check raises CORRUPT although the data is equal.
 source "$(dirname "$0")/../cluster.sh"
 
 start_cluster 1

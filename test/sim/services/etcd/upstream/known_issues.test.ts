@@ -1,8 +1,5 @@
-/** The table of upstream etcd's known issues, its use in a run, and the pages that list it. */
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { env } from 'node:process';
-import { format, resolveConfig } from 'prettier';
+/** The table of upstream etcd's known issues, and its use in a run. */
+
 import { describe, expect, it } from 'vitest';
 import { loader } from '../../../../../cli/shared/run_selection.ts';
 import { errors } from '../../../../../core/api/errors.ts';
@@ -227,33 +224,7 @@ it('takes a progress response for early only if its request preceded a newer wat
   );
 });
 
-function describeReleases({ releases }: KnownIssue): string {
-  return Object.entries(releases)
-    .map(([minor, [first, fixed]]) => {
-      if (fixed === Infinity) return first === 0 ? `3.${minor}` : `3.${minor}.${first} and later`;
-      return fixed === first + 1 ? `3.${minor}.${first}` : `3.${minor}.${first} to 3.${minor}.${fixed - 1}`;
-    })
-    .join(', ');
-}
-
-describe('the documents (DETCD_UPDATE=1 regenerates them)', () => {
-  const expectFile = (path: string, text: string): void => {
-    if (env['DETCD_UPDATE'] === '1') writeFileSync(path, text);
-    expect(readFileSync(path, 'utf8')).toBe(text);
-  };
-
-  it('list the known issues', { tags: 'slow' }, async () => {
-    const filepath = join(root, 'docs/reference/upstream-findings.md');
-    const table = knownIssues
-      .toSorted((a, b) => (a.id < b.id ? -1 : 1))
-      .map((issue) => {
-        const avoided = issue.trigger === undefined ? 'nothing' : triggers[issue.trigger];
-        return `| \`${issue.id}\` | ${issue.title} | ${describeReleases(issue)} | ${avoided} | ${issue.matches ? 'yes' : 'no'} |\n`;
-      });
-    const text = readFileSync(filepath, 'utf8').replace(/(?:^\| `etcd-.*\n)+/m, table.join(''));
-    expectFile(filepath, await format(text, { ...(await resolveConfig(filepath)), filepath }));
-  });
-
+describe('the known issues', () => {
   it('have a scoreboard whose releases agree with the known issues', () => {
     for (const { name, affected, fixed } of rows.filter(({ revert }) => revert === undefined)) {
       const issue = knownIssues.find(({ id }) => id === `etcd-${Number.parseInt(name, 10)}`);
