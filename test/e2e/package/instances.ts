@@ -33,7 +33,8 @@ npx detcd export mine/trace.detcd --out mine.jsonl`,
 cd raft-lab && npx detcd lab test elections  # fails`,
   'docs/reference/scenarios.md': `
 npx detcd run power-failure --seed 1 --members 3 --clients 2 --duration 5s --bug respond-before-fsync --history h.jsonl  # either
-npx detcd check h.jsonl  # either`,
+npx detcd check h.jsonl  # either
+npx detcd run ./failover.ts --verbose`,
   'docs/how-to/serve.md': `
 npx detcd etcd serve --help
 npx detcd etcd ctl endpoint hashkv --cluster
@@ -89,7 +90,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run renew': 'rewrites the sources, and test/tools/renew.test.ts has its tests',
   'npm run renew -- seeds': 'rewrites the sources, and test/tools/renew.test.ts has its tests',
   'npm run suite -- soak': 'is a search, and test/soak has its tests',
-  'npm run suite -- soak --time 30m': 'is a search, and test/soak has its tests',
+  'detcd swarm . --seeds 200 -- -run 3A': "needs a course's lab",
   'npm run pictures': 'rewrites the committed pictures, and the browser tier runs the same file',
   'npm run reference -- --release': 'rewrites the list of released names',
   'npm run example': 'test/sim/report/readme_example.long.test.ts runs it',
@@ -102,7 +103,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm pack --workspace fleet': 'installed.ts packs all workspaces',
   'npm install @vitest/coverage-v8': 'installed.ts installs it, with others',
   'npm run format': 'takes a minute, and `npm run lint` runs it with --check',
-  'npm audit': "needs the registry's advisories, so the release workflow runs it",
+  
   'docker compose -f fleet/deploy/compose.yaml up -d': 'needs Docker',
   'kubectl create secret generic detcd-fleet --from-literal=DETCD_DB=...': 'needs Kubernetes',
 };
