@@ -42,7 +42,7 @@ interface Life {
 }
 
 const { log, logged } = typedLogs<{
-  'service-living': Life;
+  'service-living': Life & { readonly lease: string };
   'service-crashing': Life;
   'service-leaving': { readonly instance: string };
   'service-listing': { readonly instance: string; readonly listed: boolean };
@@ -94,7 +94,7 @@ function* noteLiving(
   const untilNs = yield* session.aliveUntilNs();
   if (untilNs === 0) return known;
   const renewedNs = untilNs - session.ttlSeconds * 1000 * nsPerMs;
-  if (renewedNs > known) log(client, 'service-living', { instance, renewedNs });
+  if (renewedNs > known) log(client, 'service-living', { instance, renewedNs, lease: String(session.lease) });
   return renewedNs;
 }
 
@@ -122,11 +122,10 @@ function noteListing(client: WorkloadClient, all: Set<string>, instance: string,
 function registrationsOf(observed: WorkloadRecord): Registration[] {
   const crashes = new Map(logged(observed, 'service-crashing').map((line) => [line.data.instance, line]));
   const leaves = new Map(logged(observed, 'service-leaving').map(({ ns, data }) => [data.instance, ns]));
-  const renewals = new Map(
-    logged(observed, 'service-living').map(({ data }) => [data.instance, data.renewedNs]),
-  );
-  return [...renewals].map(([instance, renewedNs]) => ({
+  const renewals = new Map(logged(observed, 'service-living').map(({ data }) => [data.instance, data]));
+  return [...renewals].map(([instance, { renewedNs, lease }]) => ({
     instance,
+    lease,
     ttlNs: ttlSeconds * 1000 * nsPerMs,
     renewedNs: Math.max(renewedNs, crashes.get(instance)?.data.renewedNs ?? 0),
     crashedNs: crashes.get(instance)?.ns ?? null,

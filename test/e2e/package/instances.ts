@@ -103,7 +103,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm pack --workspace fleet': 'installed.ts packs all workspaces',
   'npm install @vitest/coverage-v8': 'installed.ts installs it, with others',
   'npm run format': 'takes a minute, and `npm run lint` runs it with --check',
-  
+
   'docker compose -f fleet/deploy/compose.yaml up -d': 'needs Docker',
   'kubectl create secret generic detcd-fleet --from-literal=DETCD_DB=...': 'needs Kubernetes',
 };

@@ -19,7 +19,7 @@ import {
 import type { WatchViolation } from '../checkers/watches.ts';
 import type { CallHistory, RecordedCall, RecordedWatch } from '../clients/call_history.ts';
 import type { Timing } from '../invariants/timing.ts';
-import type { Evidence, ProcessEvidence } from './evidence.ts';
+import type { Evidence, ProcessEvidence, TimedEntry } from './evidence.ts';
 
 /** The record of a run. */
 export interface RunRecord {
@@ -112,11 +112,14 @@ const leaseOf = ({ fields: { lease } }: Violation): bigint =>
 const callOf = (id: number | undefined, { history }: RunRecord): RecordedCall | undefined =>
   history.calls.find((call) => call.id === id);
 
-const entriesWith = ({ entries }: Evidence, isWanted: (request: RaftRequest) => boolean) =>
-  [...entries.values()].flatMap(({ type, data, ...place }) => {
+const requestsIn = (entries: Iterable<TimedEntry>, isWanted: (request: RaftRequest) => boolean) =>
+  [...entries].flatMap(({ type, data, ...place }) => {
     const entry = type === EntryType.normal ? readRaftEntry(data) : null;
     return entry?.kind === 'v3' && isWanted(entry.request) ? { ...place, request: entry.request } : [];
   });
+
+const entriesWith = ({ entries }: Evidence, isWanted: (request: RaftRequest) => boolean) =>
+  requestsIn(entries.values(), isWanted);
 
 /** Whether a process began to apply an entry only at or after a time, if at all. */
 const isPending = ({ appliedNs, appliedIndex }: ProcessEvidence, index: number, ns: number): boolean =>
@@ -236,6 +239,23 @@ function isEarlyRenewal(call: RecordedCall, evidence: Evidence): boolean {
   };
   return evidence.leadersWithin(call.callNs, call.returnNs).some(isBehind);
 }
+
+/** A process took itself for the leader when it resumed, and at once forwarded the lease's revocation. */
+function isRevokedAtResume(lease: bigint, { evidence, timing }: RunRecord): boolean {
+  return evidence.processes.some(({ forwarded, resumedNs, led }) =>
+    requestsIn(forwarded, isRevokeOf(lease)).some(({ writtenNs }) => {
+      const lastNs = resumedNs.findLast((ns) => ns <= writtenNs) ?? -Infinity;
+      const wasLeader = led.some(({ fromNs, toNs }) => fromNs <= lastNs && lastNs <= toNs);
+      return wasLeader && writtenNs - lastNs <= timing.roundMs * nsPerMs;
+    }),
+  );
+}
+
+/** A former leader revoked the lease. The discovery recipe then sees the same loss. */
+export const revokeAtResume: Matcher = (violation, run) =>
+  violation.id === 'discovery/timely-removal'
+    ? isRevokedAtResume(leaseOf(violation), run)
+    : ofRenewal((lease) => isRevokedAtResume(lease, run))(violation, run);
 
 /** Raft dropped the revocation of this lease, and the retry was not overdue. */
 export const droppedRevoke: Matcher = (violation, { evidence, timing }) => {

@@ -117,8 +117,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     });
     this.faultContext = this.createFaultContext();
     const { evidence } = issues;
-    this.traffic.onEntry = (entry) => {
-      evidence.onEntry(entry, clusterState.scheduler.nowNs);
+    this.traffic.onEntry = (entry, machine) => {
+      evidence.onEntry(entry, clusterState.scheduler.nowNs, machine);
       log.add(entry);
     };
     clusterState.exchanges.onSuccess = (exchange) => this.checkRead(exchange, evidence);

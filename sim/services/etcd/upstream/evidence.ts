@@ -36,7 +36,7 @@ const topics = new Map<string, string>(
 );
 
 /** An entry, with the time at which a member first sent or wrote it. */
-type TimedEntry = Entry & { readonly writtenNs: number };
+export type TimedEntry = Entry & { readonly writtenNs: number };
 
 /** A power loss has undone the rename of a received database, so that the member has its old one again. */
 export interface UndoneRename {
@@ -62,6 +62,10 @@ export class ProcessEvidence {
   readonly led: { readonly fromNs: number; toNs: number }[] = [];
   /** The times at which it began to transfer its leadership. */
   readonly transfersNs: number[] = [];
+  /** The times at which it resumed after a pause. */
+  readonly resumedNs: number[] = [];
+  /** The proposals that it has forwarded to a leader. */
+  readonly forwarded: TimedEntry[] = [];
   /** By index: the time at which it began to apply the entry. */
   readonly appliedNs = new Map<number, number>();
   /** The index of the last entry that it has begun to apply, or of its snapshot. */
@@ -110,9 +114,10 @@ export class Evidence {
   /** Returns the machine of a member id, or 0. */
   machineOf: (id: bigint) => number = () => 0;
 
-  /** A proposal that a follower forwards has the term 0, and is ignored. */
-  onEntry(entry: Entry, writtenNs: number): void {
-    if (entry.term > (this.entries.get(entry.index)?.term ?? 0))
+  /** A proposal that a follower forwards has the term 0. */
+  onEntry(entry: Entry, writtenNs: number, machine: number): void {
+    if (entry.term === 0) this.processAt(machine, writtenNs)?.forwarded.push({ ...entry, writtenNs });
+    else if (entry.term > (this.entries.get(entry.index)?.term ?? 0))
       this.entries.set(entry.index, { ...entry, writtenNs });
   }
 

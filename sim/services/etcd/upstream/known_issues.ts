@@ -1,7 +1,7 @@
 /**
  * The known bugs of upstream etcd's tested releases (releases.ts). causes.ts and the scripts in
- * test/external/upstream_reproductions explain them, and issue_filter.ts applies them to a run. Delete an issue
- * once all of the releases have its fix.
+ * test/external/upstream_reproductions explain them, and issue_filter.ts applies them to a run. Delete an
+ * issue once all of the releases have its fix.
  *
  * A run avoids an issue's trigger if it can. A trigger excuses nothing: only a matcher does, which recognizes
  * the issue by its cause. An issue with neither fails a run like a new bug.
@@ -96,6 +96,12 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A renewal succeeds although its lease expired while it cleared a checkpoint',
     releases: everywhere,
     matches: causes.expiryDuringRenewal,
+  },
+  {
+    id: 'etcd-resumed-leader',
+    title: 'A leader that resumes after a pause revokes leases that its successor has renewed',
+    releases: everywhere,
+    matches: causes.revokeAtResume,
   },
   {
     id: 'etcd-undisclosed-1',

@@ -177,6 +177,11 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
       );
   }
 
+  override resume(cause: number): void {
+    this.member?.evidence.resumedNs.push(this.clusterState.scheduler.nowNs);
+    super.resume(cause);
+  }
+
   override crash(mode: CrashMode, cause: number): void {
     this.segmentsBeforeCrash = this.listSegments();
     super.crash(mode, cause);

@@ -50,7 +50,7 @@ const peerPort = 2380;
 /** The peer traffic and the logs of one cluster. */
 export class PeerTraffic {
   /** Called with each entry that a member sends or writes to its WAL. */
-  onEntry: (entry: Entry) => void = () => undefined;
+  onEntry: (entry: Entry, machine: number) => void = () => undefined;
   private readonly invariants: Invariants;
   private readonly peerInvariants: PeerInvariants;
   private readonly ids = new SeenIds();
@@ -88,7 +88,7 @@ export class PeerTraffic {
     this.members.set(number, member);
     host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes) ?? other?.(sender, bytes);
     host.files.onWrite = (path, offsetBytes, bytes) => {
-      for (const entry of member.onFileWrite(path, offsetBytes, bytes)) this.onEntry(entry);
+      for (const entry of member.onFileWrite(path, offsetBytes, bytes)) this.onEntry(entry, number);
     };
   }
 
@@ -159,7 +159,7 @@ export class PeerTraffic {
     const connection = this.connections.getOrInsertComputed(path, () => new PeerConnection(this.ids));
     const found = connection.push(isAccepted ? 'server' : 'client', bytes);
     for (const { message } of found) {
-      for (const entry of messageEntries(message)) this.onEntry(entry);
+      for (const entry of messageEntries(message)) this.onEntry(entry, local.machine);
       member.onSend(remote.machine, message);
       this.peerInvariants.onSend(local.machine, remote.machine, message);
     }

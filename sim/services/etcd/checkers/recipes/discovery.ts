@@ -12,6 +12,8 @@ import { about } from '../../../../trace/subject.ts';
 /** One registration of a service instance, from its owner's point of view. */
 export interface Registration {
   readonly instance: string;
+  /** The id of its lease, in decimal. */
+  readonly lease: string;
   readonly ttlNs: number;
   /** When the last acknowledged keep-alive (or the grant) was sent. */
   readonly renewedNs: number;
@@ -72,8 +74,8 @@ export function checkRegistrations(
     if (early <= 0) return;
     const summary = msg(
       'recipe/deregistered-early',
-      '{watcher} saw {instance} removed {duration} before its time to live had passed',
-      { watcher, instance, duration: milliseconds(early) },
+      '{watcher} saw {instance} removed {duration} before its lease {lease} was due',
+      { watcher, instance, lease: life.lease, duration: milliseconds(early) },
     );
     violations.push({ rule: 'not before its time', ...summary, involved: [at] });
   });

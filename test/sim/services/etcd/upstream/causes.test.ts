@@ -67,8 +67,21 @@ class Sample {
   entry(written: number, applied: number, request: RaftRequest): this {
     const index = ++this.leader.appliedIndex;
     const data = encodeRaftRequest({ header: { ID: index }, request });
-    this.evidence.onEntry({ index, term: 2, type: EntryType.normal, data } as Entry, written * second);
+    this.evidence.onEntry({ index, term: 2, type: EntryType.normal, data } as Entry, written * second, 1);
     this.leader.appliedNs.set(index, applied * second);
+    return this;
+  }
+
+  /** n1 resumes at each of these times, and leads until 10. */
+  resume(...times: number[]): this {
+    this.leader.resumedNs.push(...times.map((at) => at * second));
+    this.leader.led.splice(0, 1, { fromNs: 0, toNs: 10 * second });
+    return this;
+  }
+
+  forward(at: number, request: RaftRequest, machine = 1): this {
+    const data = encodeRaftRequest({ header: { ID: 1 }, request });
+    this.evidence.onEntry({ index: 0, term: 0, type: EntryType.normal, data } as Entry, at * second, machine);
     return this;
   }
 
@@ -296,6 +309,19 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
         cutShort().entry(1, 1, grant(7n)).entry(8.1, 8.9, checkpoint(7n, 0)).entry(11, 11, revoke),
     },
   ],
+  'etcd-resumed-leader': [
+    () => cutShort().resume(10).forward(10.1, revoke),
+    {
+      'a former leader that was not paused': () => cutShort().resume().forward(10.1, revoke),
+      'a revocation long after the pause': () => cutShort().resume(10).forward(13, revoke),
+      'the pause of a follower': () => cutShort().resume(11).forward(11.1, revoke),
+      'the revocation by another member': () => cutShort().resume(10).forward(10.1, revoke, 2),
+      'the revocation of another lease': () =>
+        cutShort()
+          .resume(10)
+          .forward(10.1, { kind: 'lease_revoke', lease_revoke: { ID: 6n } }),
+    },
+  ],
   'etcd-slow-revoke': [
     () => outlived(15),
     {
@@ -452,4 +478,15 @@ it('takes a snapshot for lost only if its receiver lost power before the respons
     sending().powerLoss(3, [], [], 2).log(4, 'failed to send database snapshot', fields),
   ];
   expect(samples.map(({ evidence }) => evidence.lostSnapshots())).toEqual([[{ from: 1, to: 2 }], [], [], []]);
+});
+
+it("attributes an instance's early removal only to the revocation of its own lease", () => {
+  const issues = ['7', '6'].map((lease) => {
+    const sample = new Sample()
+      .resume(10)
+      .forward(10.1, revoke)
+      .report(11, 'discovery/timely-removal', { lease });
+    return filterOf(6, 18).identify(sample.check().violations[0] as Violation, sample).cause?.['issue'];
+  });
+  expect(issues).toEqual(['etcd-resumed-leader', undefined]);
 });

@@ -166,6 +166,7 @@ describe('the checker agrees with the definition on small histories', () => {
           return {
             instance: `${at}`,
             renewedNs,
+            lease: '7',
             ttlNs,
             crashedNs,
             leftNs,

@@ -129,6 +129,7 @@ describeSensitivity('registrations', {
   truth: (size): Registry => ({
     registrations: upTo(size, (n) => ({
       instance: `i${n}`,
+      lease: '7',
       ttlNs: 100,
       renewedNs: 1000 * n + 50,
       crashedNs: 1000 * n + 60,

@@ -167,6 +167,7 @@ describe('transactions', () => {
 describe('registrations', () => {
   const life = (over: Partial<Registration>): Registration => ({
     instance: 's',
+    lease: '7',
     ttlNs: 10,
     renewedNs: 100,
     crashedNs: 101,
