@@ -33,6 +33,8 @@ function* isolateUntilSnapshot(nemesis: EtcdNemesis): Script {
   const leader = yield* nemesis.untilLeader();
   const away = nemesis.random.pick(nemesis.others(leader));
   nemesis.isolate(away);
+  // The writers alone are too slow, because they keep waiting for the isolated member.
+  nemesis.flood(leader, 40);
   yield* nemesis.until(() => nemesis.commitIndex(leader) > nemesis.commitIndex(away) + 60, 2500);
   nemesis.heal();
   yield* nemesis.untilCaughtUp(away, 2000);
