@@ -6,7 +6,7 @@ import { goroutinesOn } from '../../sim/runtimes/go/goroutines.ts';
 import { useProjectPaths } from '../../sim/host/project_paths.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { lanesNamed, logsOf, periodFilter } from '../../sim/trace/queries/listings.ts';
-import type { Answer, GoroutinesQuestion, LogsQuestion, Question } from '../../sim/trace/queries/question.ts';
+import type { Answer, LogsQuestion, Question } from '../../sim/trace/queries/question.ts';
 import { loadRecording, prepareRuns } from '../shared/run_selection.ts';
 import type { SavedRun } from '../shared/saved_run.ts';
 import type { TraceFlags } from '../shared/flags.ts';
@@ -16,6 +16,7 @@ import { answerQuery } from './queries.ts';
 import { Replay } from './replay.ts';
 import { answerValue } from './values.ts';
 import { isUsageError } from '../../sim/base/usage_error.ts';
+import type { GoroutinesQuestion } from '../../sim/runtimes/go_tasks.ts';
 
 const text = z.string().min(1);
 const moment = z

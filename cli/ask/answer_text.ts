@@ -3,8 +3,9 @@ import { printable } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { alignColumns, plural } from '../../sim/report/format.ts';
 import type { ListedCall } from '../../sim/trace/queries/listings.ts';
-import type { Answer, FileAnswer, Goroutine, Hit, Position } from '../../sim/trace/queries/question.ts';
+import type { Answer, FileAnswer, Hit, Position } from '../../sim/trace/queries/question.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
+import type { Goroutine } from '../../sim/runtimes/go_tasks.ts';
 
 /** An answer, or the calls, which never need a replay. */
 export type ShownAnswer = Answer | { readonly kind: 'calls'; readonly calls: readonly ListedCall[] };

@@ -37,6 +37,7 @@ import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { integer, sharedOption } from '../shared/flag_values.ts';
 import type { RunFlags } from '../shared/flags.ts';
 import { StepProgress } from '../shared/step_progress.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 interface CheckFlags extends RunFlags {
   readonly model?: string;
@@ -181,13 +182,13 @@ function printFile({ file, result }: CheckedHistory, explain: boolean, style: St
   }
   if (!explain) {
     const [only] = violations;
-    for (const line of only === undefined ? [] : [headlineOf(only) ?? [], only].flat())
+    for (const line of only === undefined ? [] : [headlineOf(only, builtInProfiles) ?? [], only].flat())
       print(wrapped(line.message, '  '));
     return;
   }
   for (const violation of violations) {
     const { id, message, details } = violation;
-    const headline = headlineOf(violation);
+    const headline = headlineOf(violation, builtInProfiles);
     if (headline !== undefined) print(style(wrapped(headline.message, '  '), 'bold'));
     print(style(`  ${id}`, 'bold'));
     print(wrapped(message, '  '));

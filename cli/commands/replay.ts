@@ -39,6 +39,7 @@ import { summaryOf } from '../../sim/trace/summary/summary.ts';
 import { matchReplay } from '../../sim/trace/replay_match.ts';
 import { recordedFailure, selectFailure } from '../../sim/trace/failure.ts';
 import { ranOutOfMemory } from '../../sim/trace/run_info.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 interface ReplayFlags extends ForkFlags, DiffFlags {
   readonly at?: RunMoment | 'end';
@@ -122,7 +123,14 @@ function replay(saved: SavedRun, flags: ReplayFlags): number {
   const recurs = selectFailure(verdict.violations, recordedFailure(info).failure) !== undefined;
   const explanation = same && recurs ? info.explanation : undefined;
   const shown = { ...file, info: { ...file.info, ...(explanation && { explanation }) } };
-  const comparison = { ...summaryOf(shown.info), same, changed, expected: info.digest, found, verdict };
+  const comparison = {
+    ...summaryOf(shown.info, builtInProfiles),
+    same,
+    changed,
+    expected: info.digest,
+    found,
+    verdict,
+  };
   if (match === 'otherLogs') reportOtherLogs(saved, selected, replayed, comparison, flags);
   else if (flags.json === true) printJson(comparison);
   else if (match === 'cutShort') {

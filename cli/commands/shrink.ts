@@ -42,6 +42,7 @@ import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { runHelp } from '../shared/saved_run.ts';
+import { faultsOf } from '../../sim/faults/registry.ts';
 
 /** After this long, a search gets all cores by default, because starting a thread takes about as long. */
 const slowMs = 3000;
@@ -177,7 +178,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
       ...search,
       before: sizes(original, facts.scenario),
       after: { ...sizes(file, facts.scenario), operations: workloadCalls(file).length },
-      left: describeShrunkRun(file, after),
+      left: describeShrunkRun(file, after, faultsOf(facts.scenario)),
       violation,
       withoutFaults,
       info: runJson(file),

@@ -43,6 +43,7 @@ import { explained } from '../../sim/report/explained_run.ts';
 import { loader } from '../shared/run_selection.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
 import { recordLastFailure } from '../../sim/files/run_records.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 interface HuntFlags extends JsonFlags {
   readonly seeds: number;
@@ -211,7 +212,7 @@ function formatBugRun(bug: InjectedBug, script: BugScript, info: RunInfo, style:
 function formatViolation(violation: Violation, { verdict }: RunInfo, style: Style): string[] {
   const { id, message, details, atNs } = violation;
   const [headline = message, ...rest] = [
-    headlineOf(violation, verdict.violations)?.message ?? [],
+    headlineOf(violation, builtInProfiles, verdict.violations)?.message ?? [],
     message,
   ].flat();
   const where = atNs > 0 ? `, at ${seconds(atNs)}` : '';

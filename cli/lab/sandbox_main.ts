@@ -14,6 +14,7 @@ import { resultOf } from '../../sim/search/swarm.ts';
 import { createViolation } from '../../sim/trace/violation.ts';
 import { isolatedProgram, useSourcesOf } from './realm.ts';
 import type { SandboxReport, SandboxSetup } from './sandbox.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /** The descriptors of the pipes from and to the parent. Node makes stdin and stdout non-blocking. */
 const [requests, reports] = [3, 4];
@@ -49,7 +50,7 @@ function runSeed(seed: string): RunOutcome {
     void program();
     errorId = 'run/no-exception';
     const file = runScenario({ scenario, seed, members: membersOfSeed(Number(seed)) });
-    return { kind: 'result', result: resultOf(file, { wallMs: 0, endedMs: 0 }) };
+    return { kind: 'result', result: resultOf(file, { wallMs: 0, endedMs: 0 }, builtInProfiles) };
   } catch (error) {
     const violation = createViolation(
       { id: errorId },

@@ -25,6 +25,7 @@ import {
 } from '../../sim/trace/summary/service_text.ts';
 import { summaryOf } from '../../sim/trace/summary/summary.ts';
 import { isTestRun, testCountsOf } from '../../sim/trace/summary/suite.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /** A command's options for a run's report, and the lines that it adds. */
 export interface ReportOptions {
@@ -38,7 +39,7 @@ export interface ReportOptions {
 
 /** Formats a run's report, without a final newline. */
 export function formatRunReport({ info, trace }: MeasuredRun, options: ReportOptions, style: Style): string {
-  const { outcome, failure } = summaryOf(info);
+  const { outcome, failure } = summaryOf(info, builtInProfiles);
   const { verbose = false, word = outcome, footer } = options;
   const { sentence, body } = formatSummary(info, verbose, trace);
   return [
@@ -61,7 +62,7 @@ export function runJson(run: MeasuredRun): object {
     ...each,
     message: describeIncident(each, info).message,
   }));
-  const json = { ...summaryOf(info), incidents, ...info };
+  const json = { ...summaryOf(info, builtInProfiles), incidents, ...info };
   if (lanes.some(({ service }) => service === 'etcd')) return json;
   const hasMembers = lanes.some(({ kind }) => kind === 'member');
   const general = {
@@ -87,7 +88,7 @@ export function runJson(run: MeasuredRun): object {
 function verboseLines(info: RunInfo, style: Style): string[] {
   const sections = [
     (info.explanation?.figures ?? []).flatMap(formatFigure).map((line) => `  ${line}`),
-    (summaryOf(info).failure?.others ?? []).flatMap((each) => [
+    (summaryOf(info, builtInProfiles).failure?.others ?? []).flatMap((each) => [
       ...hanging('  ', formatViolation(each), 4),
       ...each.details.flatMap(({ message }) => hanging('    ', message, 6)),
     ]),

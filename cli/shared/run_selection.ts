@@ -7,7 +7,7 @@ import { extname } from 'node:path';
 import { type LoadedRequest, ScenarioLoader, withVariables } from '../../sim/load/loader.ts';
 import { checkRunsOnUpstream } from '../../sim/services/etcd/service.ts';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
-import { formatGoAddress, parseGoAddress } from '../../sim/base/go_address.ts';
+import { formatGoAddress, parseGoAddress } from '../../sim/runtimes/go/address.ts';
 import { isGoPattern } from '../../sim/runtimes/go/test_suite.ts';
 import { HostPaths } from '../../sim/host/host_paths.ts';
 import { hintFor } from '../../sim/base/near_name.ts';

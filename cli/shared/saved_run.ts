@@ -2,7 +2,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { printError } from '../../core/host/printing.ts';
-import { directoryOfPattern, parseGoAddress } from '../../sim/base/go_address.ts';
+import { directoryOfPattern, parseGoAddress } from '../../sim/runtimes/go/address.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { readLastFailure, readScenario } from '../../sim/files/run_records.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';

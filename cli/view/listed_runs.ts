@@ -15,13 +15,13 @@ import { readSuite } from '../../sim/report/results_page.ts';
 import { campaignResults } from '../../sim/report/results_tally.ts';
 import type { OpenRequest } from '../../sim/trace/queries/replay_requests.ts';
 import type { Results } from '../../sim/trace/summary/results.ts';
-import { checkoutOf } from '../../sim/trace/run_info.ts';
 import type { TraceFlags } from '../shared/flags.ts';
 import { loader } from '../shared/run_selection.ts';
 import { addressInProject, readSwarm } from '../shared/saved_run.ts';
 import type { RepeatJob } from './replay_main.ts';
 import { readResults, resultsFiles } from '../../sim/files/results_files.ts';
 import { variablesToRepeat } from '../../sim/load/variables.ts';
+import { checkoutOf } from '../../sim/services/etcd/checkout.ts';
 
 /** The results in a directory or a file. */
 export interface SavedResults {

@@ -43,6 +43,7 @@ import { warnOfUntestedNode } from '../runtimes/node/versions.ts';
 import { withLeakWarnings } from '../search/leaks.ts';
 import { withConfigFile } from '../load/etcd_config_file.ts';
 import { withOutput } from '../pool/seed_console.ts';
+import { faultsOf } from '../faults/registry.ts';
 
 export { go, type GoOptions } from '../runtimes/go/go.ts';
 export { hasGo } from '../runtimes/go/toolchain.ts';
@@ -240,7 +241,7 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
   const shrunk = shrinkRequest(request, { attempts });
   const { file, after, exhausted } = shrunk;
   const more = {
-    steps: redactorOf(request.scenario, file)(describeShrunkRun(file, after)),
+    steps: redactorOf(request.scenario, file)(describeShrunkRun(file, after, faultsOf(request.scenario))),
     exhausted,
   };
   return resultOf(file, request, more, () => explainedShrunk(request, shrunk));

@@ -147,6 +147,7 @@ export type {
   ServiceSummary,
   ClusterRestore,
 } from '../trace/run_info.ts';
+export type { ServiceOverrides } from '../trace/service_overrides.ts';
 export type { ViolationMessage, ViolationSubject } from '../trace/subject.ts';
 export type { TracePosition } from '../trace/trace.ts';
 export type { ViolationDetail } from '../trace/violation.ts';

@@ -2,7 +2,6 @@
  * Finds both sides of a race between goroutines. No runtime traces memory, so they are the line at which a
  * fault stalled a goroutine, and the lines that others reached meanwhile.
  */
-import { msg } from '../base/message.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import { type Action, noteAt } from './action.ts';
 import { placeOf } from './action_text.ts';
@@ -31,14 +30,7 @@ export function raceActions({ all, capture }: RunActions, endNs: number): Action
       .filter((each) => each.source.file === source.file)
       .sort((a, b) => distanceOf(a.source) - distanceOf(b.source))
       .slice(0, overtakingsMax)
-      .map((other) => {
-        const place = placeOf(other.source);
-        return noteAt(
-          other,
-          'service',
-          msg('explain/overtakes', 'another goroutine reaches {place}', { place }),
-        );
-      });
+      .map((other) => noteAt(other, 'service', other.describe({ place: placeOf(other.source) })));
     if (rows.length > 0) return [stall, ...rows];
   }
   return [];

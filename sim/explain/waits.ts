@@ -4,7 +4,7 @@
  * task is a pending `await` or a blocked goroutine.
  */
 import type { LaneId } from '../base/lane.ts';
-import { msg, type StructuredMessage } from '../base/message.ts';
+import { msg } from '../base/message.ts';
 import type { BlockedTask, Moment, Snapshot } from '../run/world/snapshot.ts';
 import {
   abridge,
@@ -146,32 +146,18 @@ function deathOf({ capture: { trace } }: RunActions, { lane, address, opened, st
 
 /** Returns the row of a task, and that of the last `Lock` of its mutex if that is known. */
 function rowsOfTask(task: BlockedTask & Moment & { readonly lane: LaneId }): Action[] {
-  const { atNs, order, cause, lane, source, inside, lastLock } = task;
+  const { atNs, order, cause, lane, source, awaited, inside, lastLock } = task;
   const what = inside
     ? msg('wait/inside', '{what} in {place}', {
-        what: awaited[task.reason],
+        what: awaited,
         place: placeOf(inside).split('/').slice(-2).join('/'),
       })
-    : awaited[task.reason];
+    : awaited;
   const wait = noteAt(
     { atNs, order, cause, lane, source },
     'operation',
     msg('wait/forever', 'waits until the end for {what}', { what }),
   );
   if (lastLock === undefined) return [wait];
-  const label = lastLock.hasEnded
-    ? msg('wait/locker-ended', 'the goroutine that last locked that mutex has ended')
-    : msg('wait/last-lock', 'that mutex was last locked here');
-  return [wait, noteAt({ atNs, order, cause, lane, source: lastLock.source }, 'operation', label)];
+  return [wait, noteAt({ atNs, order, cause, lane, source: lastLock.source }, 'operation', lastLock.label)];
 }
-
-const awaited: Readonly<Record<BlockedTask['reason'], StructuredMessage>> = {
-  promise: msg('wait/promise', 'a promise'),
-  lock: msg('wait/lock', 'a mutex'),
-  send: msg('wait/send', 'a receiver'),
-  receive: msg('wait/receive', 'a channel'),
-  select: msg('wait/select', 'a select'),
-  group: msg('wait/group', 'a WaitGroup or a Cond'),
-  network: msg('wait/network', 'the network'),
-  sleep: msg('wait/sleep', 'a sleep'),
-};

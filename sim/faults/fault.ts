@@ -152,10 +152,17 @@ export interface FaultRules<Action, Methods, Context> {
   restoresMachine?(machine: Machine): readonly Action[];
   /**
    * Describes one injection for reports: `crash n2, unsynced writes are lost`.
+   * For `tasksName`, see `Service`.
    *
    * @internal
    */
-  describe(action: Action, nameOf: NameOf): StructuredMessage;
+  describe(action: Action, nameOf: NameOf, tasksName?: StructuredMessage): StructuredMessage;
+  /**
+   * The name under which a summary counts the injections of a service's fault (default: its kind).
+   *
+   * @internal
+   */
+  readonly kindLabel?: StructuredMessage;
   /**
    * Returns one timeline label for several injections of this fault type that happen at the same time.
    *

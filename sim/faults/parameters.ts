@@ -44,7 +44,12 @@ function isArrayCallback([item, index, array]: readonly unknown[]): boolean {
   return typeof index === 'number' && Array.isArray(array) && array[index] === item;
 }
 
-function findProblem(call: string, parameters: readonly string[], args: readonly unknown[]): string | null {
+function findProblem(
+  nemesis: object,
+  call: string,
+  parameters: readonly string[],
+  args: readonly unknown[],
+): string | null {
   if (parameters.at(-1)?.startsWith('...') === true) return null;
   if (parameters.length <= 1 && isArrayCallback(args)) return null;
   if (args.slice(parameters.length).some((each) => each !== undefined))
@@ -53,7 +58,8 @@ function findProblem(call: string, parameters: readonly string[], args: readonly
   if (process === undefined || typeof process === 'string') return null;
   const [option = ''] = Object.keys(process ?? {});
   const found = option === '' ? `a value of type ${typeof process}` : `the option \`${option}\``;
-  return `expected \`process\` to be the name of a process, found ${found}. Leave it out: options and durations need steps of their own, such as sleep(ms) or etcd's forceNewCluster(member)`;
+  const step = option in nemesis ? ` or ${option}(...)` : '';
+  return `expected \`process\` to be the name of a process, found ${found}. Leave it out: options and durations need steps of their own, such as sleep(ms)${step}`;
 }
 
 /** Returns the rules for a user's calls of this nemesis. Each method then checks its own values. */
@@ -61,7 +67,7 @@ export function nemesisRules(nemesis: object): CallRules {
   return {
     checkArguments(call, args) {
       const parameters = parametersOf(Reflect.get(nemesis, call) as object);
-      return parameters === undefined ? null : findProblem(call, parameters, args);
+      return parameters === undefined ? null : findProblem(nemesis, call, parameters, args);
     },
   };
 }

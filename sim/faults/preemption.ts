@@ -50,6 +50,9 @@ export interface PreemptOptions {
   readonly seed?: number;
 }
 
+/** The default of `Service.tasksName`. */
+export const genericTasksName = msg('fault/tasks', 'tasks');
+
 const seedsMax = 1_000_000;
 const linesShown = 4;
 /** The shrinker does not split a time that is shorter than this. */
@@ -114,7 +117,9 @@ export const preempt = fault('preempt', {
     const { isUp, booting, isClient, isPreemptible } = world.machine(member);
     // A machine becomes preemptible when its Go program starts.
     if (isPreemptible || forNs === 0 || !isUp || booting || isClient) return undefined;
-    return msg('fault/no-goroutines', '{machine} runs no Go program', { machine: nameOf(member) });
+    return msg('fault/not-preemptible', '{machine} runs no program whose runtime can be preempted', {
+      machine: nameOf(member),
+    });
   },
   hasEffect: (world, { member, forNs }) =>
     forNs > 0 || (world.machine(member).preemption?.endNs ?? 0) > world.nowNs,
@@ -131,7 +136,11 @@ export const preempt = fault('preempt', {
       ? []
       : [{ kind: 'preempt', member: number, seed: 0, oneIn: 1, stallNs: 1, forNs: 0 }],
   repairs: ({ forNs }) => forNs === 0,
-  describe({ member, oneIn, stallNs, afterNs = 0, forNs, lines, oneLineIn, decays, stalls }, nameOf) {
+  describe(
+    { member, oneIn, stallNs, afterNs = 0, forNs, lines, oneLineIn, decays, stalls },
+    nameOf,
+    tasksName,
+  ) {
     const machine = nameOf(member);
     if (forNs === 0) return msg('fault/preempt-end', 'stop preempting {machine}', { machine });
     if (decays === true)
@@ -142,9 +151,10 @@ export const preempt = fault('preempt', {
       });
     const during = formatShortDuration(forNs);
     return msg(
-      'fault/preempt',
-      'stall goroutines of {machine} for up to {stall} at {where}, 1 time in {oneIn}, {when}',
+      'fault/preempt-tasks',
+      'stall {tasks} of {machine} for up to {stall} at {where}, 1 time in {oneIn}, {when}',
       {
+        tasks: tasksName ?? genericTasksName,
         machine,
         stall: formatShortDuration(stallNs),
         where: describeLines(lines, oneLineIn),

@@ -27,6 +27,7 @@ import { describeTrigger, triggerSchema } from './trigger.ts';
 export interface FaultSource {
   readonly kind: string;
   readonly faults?: readonly AnyFaultType[];
+  readonly tasksName?: StructuredMessage | undefined;
 }
 
 /** The parts of a run that are needed to describe its faults. */
@@ -80,13 +81,16 @@ export class FaultRegistry {
    * no entry.
    */
   private readonly owners = new Map<string, readonly string[]>();
+  /** The first `tasksName` of its services. */
+  tasksName: StructuredMessage | undefined;
 
   constructor(services: readonly FaultSource[] = []) {
     for (const service of services) this.add(service);
   }
 
   /** Adds a service's faults. Throws UsageError if another fault has the same kind. */
-  add({ kind: service, faults = [] }: FaultSource): void {
+  add({ kind: service, faults = [], tasksName }: FaultSource): void {
+    this.tasksName ??= tasksName;
     for (const each of faults) {
       const owners = this.owners.get(each.kind) ?? [];
       const isTaken = (this.byKind.get(each.kind) ?? each) !== each && !owners.includes(service);
@@ -209,7 +213,7 @@ export class FaultRegistry {
     const recorded = (toJson: (data: object) => string): string | undefined =>
       faultDescriptions?.[toJson({ ...action, atNs: undefined })];
     const fault =
-      this.find(action)?.describe(action, namesOf(lanes)) ??
+      this.find(action)?.describe(action, namesOf(lanes), this.tasksName) ??
       verbatim(recorded(JSON.stringify) ?? recorded(sortedJson) ?? action.kind);
     if (inRecovery === true) return msg('fault/in-recovery', '{fault}, in the recovery phase', { fault });
     if (trigger === undefined) return fault;

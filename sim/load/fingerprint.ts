@@ -24,6 +24,8 @@ const hashDigits = 12;
 const scenarioSubject = 'the scenario';
 /** The options whose values may be paths on the host. */
 const pathOptions = ['program', 'setup', 'version', 'etcd', 'envFile', 'nodeArgs', 'replace', 'openApi'];
+/** The fields of a service or a fault type that only word reports and errors, and so are no options. */
+const wordingFields = ['bugsHint', 'isConfigurable', 'isUpgradable', 'kindLabel', 'tasksName'];
 /** The files of editors, and the directory in which a failing test stores its failure. */
 const incidentalName = /^\.|~$|^testdata$/;
 const sourceName = /\.(?:[cm]?[jt]sx?|go|sql)$/;
@@ -209,6 +211,7 @@ export class TestedCode {
     if ((type !== 'Object' && type !== 'Array') || parents.includes(value)) return 'object';
     const fields = Object.entries(Object.getOwnPropertyDescriptors(value))
       .filter(([, each]) => each.enumerable === true && each.value !== undefined)
+      .filter(([name]) => !('kind' in value && wordingFields.includes(name)))
       .map(([name, each]) => {
         const holdsPath = type === 'Array' ? isPath : pathOptions.includes(name);
         // The keys of `replace` are packages, so only a list passes on that its values are paths.

@@ -18,7 +18,7 @@ import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, extname } from 'node:path';
 import thread from 'node:process';
 import { UsageError } from '../base/usage_error.ts';
-import { directoryOfPattern, formatGoAddress, parseGoAddress } from '../base/go_address.ts';
+import { directoryOfPattern, formatGoAddress, parseGoAddress } from '../runtimes/go/address.ts';
 import { hintFor } from '../base/near_name.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { isBuiltIn, originOf, type ScenarioOrigin, withOrigin } from '../run/scenario/origin.ts';

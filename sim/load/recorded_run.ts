@@ -7,13 +7,14 @@ import { version } from '../../core/version.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { RunRequest } from '../run/run.ts';
 import { FingerprintUnion, ownBuildName } from '../trace/fingerprint.ts';
-import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
+import { type RunInfo } from '../trace/run_info.ts';
 import { ownBuildHash } from './fingerprint.ts';
 import { type LoadedScenario, namesFile, type ScenarioLoader } from './loader.ts';
 import { namesTestFile } from './test_file.ts';
 import { withoutRecovery } from '../faults/schedule.ts';
 import { recordedFailure } from '../trace/failure.ts';
 import { defaultSizes } from '../run/scenario/layout.ts';
+import { checkoutOf } from '../services/etcd/checkout.ts';
 
 /**
  * The request that replays a trace, without its scenario and imported directories. `namedEtcd` is the value

@@ -49,9 +49,13 @@ const serviceShape = {
   collapsed: z.boolean().optional(),
   hasOwnCheckers: z.boolean().optional(),
   hasFailover: z.boolean().optional(),
+  isConfigurable: z.boolean().optional(),
+  isUpgradable: z.boolean().optional(),
+  tasksName: z.unknown().optional(),
   recoveryMs: milliseconds.optional(),
   faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
   bugs: z.array(z.string()).optional(),
+  bugsHint: z.string().optional(),
   clientRules: z
     .strictObject({ nested: z.array(z.string()), checkArguments: plainFunction })
     .partial()

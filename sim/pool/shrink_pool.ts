@@ -8,8 +8,8 @@ import type { CandidateResult, ParallelRunner, Search } from '../search/shrink/c
 import type { RunCase } from '../search/replays.ts';
 import { decodeRunFile } from '../trace/codec.ts';
 import { withFigures } from '../trace/summary/run_figures.ts';
-import { FaultRegistry } from '../faults/registry.ts';
 import type { CandidateTask, PoolThread } from './worker_pool.ts';
+import { builtInFaults } from '../services/etcd/faults/index.ts';
 
 interface Slot {
   readonly thread: PoolThread;
@@ -77,7 +77,7 @@ export class ShrinkThreads implements ParallelRunner {
     if (reply === undefined || reply === null) return undefined;
     return {
       outcome: reply.outcome,
-      file: reply.bytes && withFigures(decodeRunFile(reply.bytes), new FaultRegistry()),
+      file: reply.bytes && withFigures(decodeRunFile(reply.bytes), builtInFaults),
     };
   }
 

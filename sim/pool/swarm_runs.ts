@@ -14,7 +14,6 @@ import {
 } from '../search/swarm.ts';
 import { decodeRunFile, type RunFile } from '../trace/codec.ts';
 import { withFigures } from '../trace/summary/run_figures.ts';
-import { FaultRegistry } from '../faults/registry.ts';
 import type { RunOptions } from '../trace/run_info.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { verbatim } from '../base/message.ts';
@@ -37,6 +36,8 @@ import { runSeed } from '../search/seed_run.ts';
 import { withLeakWarnings } from '../search/leaks.ts';
 import { printError } from '../../core/host/printing.ts';
 import { fitsMemory } from '../trace/run_info.ts';
+import { builtInProfiles } from '../services/profiles.ts';
+import { builtInFaults } from '../services/etcd/faults/index.ts';
 
 /** Called with a failure that has recurred, unless its run threw. */
 type OnConfirmed = (result: SwarmResult, file: RunFile) => void;
@@ -73,7 +74,7 @@ export class ConfirmingRunner implements Runner {
       return first;
     const { result } = first;
     const { byCause } = this.confirmations;
-    const key = causeKey(result, isBuiltIn(job.scenario));
+    const key = causeKey(result, isBuiltIn(job.scenario), builtInProfiles);
     // Another runner may be confirming this cause. If it cannot, this run needs its own repetition.
     const earlier = byCause.get(key) ?? Promise.resolve(false);
     const repeated = earlier.then((isConfirmed) => isConfirmed || this.confirm(job, result, limitMs));
@@ -104,7 +105,7 @@ export class ConfirmingRunner implements Runner {
     if (lackedMemory(second.result)) return false;
     if (second.result.digest === first.digest && signatureOf(second.result) === signatureOf(first)) {
       if (second.bytes !== undefined)
-        onConfirmed?.(first, withFigures(decodeRunFile(second.bytes), new FaultRegistry()));
+        onConfirmed?.(first, withFigures(decodeRunFile(second.bytes), builtInFaults));
       return true;
     }
     await this.stop();
@@ -171,7 +172,7 @@ export function summarizeRun(run: SwarmRun, request: RunRequest, file: RunFile, 
   // A canary runs none of the user's code.
   const info = run.canary ? file.info : redactedInfo(request.scenario, file);
   return {
-    ...resultOf({ ...file, info }, timing),
+    ...resultOf({ ...file, info }, timing, builtInProfiles),
     // The baseline may have run in the seed's place.
     seed: run.seed,
     canary: run.canary,

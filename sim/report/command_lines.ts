@@ -1,9 +1,10 @@
 /** The shell commands that reproduce a run. */
 import { shellQuote } from '../../core/host/printing.ts';
-import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
-import { parseGoAddress } from '../base/go_address.ts';
+import { type RunInfo } from '../trace/run_info.ts';
+import { parseGoAddress } from '../runtimes/go/address.ts';
 import { durationText } from '../base/format_values.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
+import { checkoutOf } from '../services/etcd/checkout.ts';
 
 /** The paths that a command needs but a trace does not record, as the user wrote them. */
 export interface CommandPaths {

@@ -12,11 +12,12 @@ import type { MeasuredRun } from '../trace/summary/incidents.ts';
 import { outlineOf } from '../trace/summary/outline.ts';
 import { describeServed, describeUncounted } from '../trace/summary/served_text.ts';
 import { formatRow, hanging, wrappedRow } from './format.ts';
+import { builtInFaults } from '../services/etcd/faults/index.ts';
 
 /** Formats a run's incidents and its served requests, indented. With `verbose`, nothing is grouped. */
 export function outlineLines(run: MeasuredRun, verbose: boolean): string[] {
   const { incidents, served } = outlineOf(run);
-  const rows = incidentRows(incidents, run.info, verbose);
+  const rows = incidentRows(incidents, run.info, builtInFaults, verbose);
   const width = formatShortTime(rows.at(-1)?.atNs ?? 0).length;
   // Only `verbose` shows the counts of the checks.
   const uncounted = served && verbose ? describeUncounted(served) : undefined;

@@ -30,6 +30,7 @@ import { outlineLines } from './outline_text.ts';
 import { abridge, runNoteLines } from './verdict.ts';
 import { failureObstacleLines } from './warnings.ts';
 import { describeStallNeed, isTestRun, stepsInTests } from '../trace/summary/suite.ts';
+import { builtInProfiles } from '../services/profiles.ts';
 
 /** A summary as text. */
 export interface SummaryText {
@@ -44,7 +45,7 @@ export interface SummaryText {
  * `trace` to list what happened.
  */
 export function formatSummary(info: RunInfo, verbose = false, trace?: EventSource): SummaryText {
-  const { outcome, failure } = summaryOf(info);
+  const { outcome, failure } = summaryOf(info, builtInProfiles);
   const notes = [...failureObstacleLines(info), ...runNoteLines(info, verbose)];
   const restores = (info.summary.restores ?? []).flatMap((restore) => restoreRows(restore, verbose));
   const isSuite = isSuiteRun(info.activity);
@@ -97,7 +98,7 @@ const checksWith = ({ verdict }: RunInfo, ...statuses: CheckResult['status'][]):
   verdict.checks.filter(({ status }) => statuses.includes(status));
 
 function passSentence(info: RunInfo): string {
-  const held = describeHeld(info).message;
+  const held = describeHeld(info, builtInProfiles).message;
   const ids = (status: CheckResult['status']): string =>
     abridge(checksWith(info, status).map(({ id }) => id));
   if (hasOnlyKnownFailures(info.verdict))

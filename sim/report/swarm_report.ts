@@ -23,6 +23,7 @@ import { hasFaults, lostSubject } from '../run/verdict/tested_something.ts';
 import type { Reason } from '../trace/summary/outcome.ts';
 import { msg } from '../base/message.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
+import { builtInProfiles } from '../services/profiles.ts';
 
 /** The merged results of one campaign. */
 export interface CampaignResults {
@@ -105,7 +106,7 @@ export function collect(
   const counted = tally(
     all.filter((run) => !isUncounted(run)),
     {
-      builtIn: seen.difference(new Set(Object.keys(sources))),
+      builtIn: { scenarios: seen.difference(new Set(Object.keys(sources))), profiles: builtInProfiles },
       ...(hasShortRuns && { fullDurationsMs: new Map(durationsMs) }),
     },
   );

@@ -31,6 +31,7 @@ import { type CampaignResults, commandFor } from './swarm_report.ts';
 import { emptyReadLines, faultsLine } from './pass_summary.ts';
 import { indented } from './summary_text.ts';
 import { abridge, describeReason, kindsOfFailure, noteLines, serviceLines } from './verdict.ts';
+import { builtInProfiles } from '../services/profiles.ts';
 
 const causesShown = 10;
 const otherMessagesShown = 3;
@@ -74,7 +75,10 @@ function titleOf({ counted, verdict, variants }: CampaignResults): string {
   const name = only ?? plural(scenarios.length, variants.length > 0 ? 'variant' : 'scenario');
   const hasOnlySeeds = only !== undefined && results.every(({ seed }) => singleFaultOf(seed) === 0);
   const total = plural(runs, hasOnlySeeds ? 'seed' : 'run');
-  const bugs = injectedBugsOf(results.flatMap((run) => run.bugs));
+  const bugs = injectedBugsOf(
+    results.flatMap((run) => run.bugs),
+    builtInProfiles,
+  );
   const injected = bugs.length === 0 ? '' : ` (injected: ${abridge(bugs)})`;
   if (failedRuns === 0) {
     const known = results.filter(hasOnlyKnownFailures).length;

@@ -19,6 +19,8 @@ import type { ResourceGrowth, ResourceKind, RunInfo, RunWarning } from '../trace
 import type { SourceLine } from '../trace/violation.ts';
 import { eventsOf } from './budget.ts';
 import { caseOf, Replays, requestOfCase } from './replays.ts';
+import { faultsOf } from '../faults/registry.ts';
+import { genericTasksName } from '../faults/preemption.ts';
 
 /** A leak grows by at least this much in the repetitions, which is more than most pools hold. */
 const growthMin = 32;
@@ -67,9 +69,10 @@ export function withLeakWarnings(request: RunRequest, file: RunFile, hasTime = (
       known.set(suspicionKey(suspect), { steps: suspect.steps, isLeak, source });
     }
   }
+  const { tasksName = genericTasksName } = faultsOf(request.scenario);
   const added = [...Map.groupBy(growth, suspicionKey)].flatMap(([key, [first]]) => {
     const examination = known.get(key);
-    return examination?.isLeak === true ? describeLeak(first, examination.source) : [];
+    return examination?.isLeak === true ? describeLeak(first, tasksName, examination.source) : [];
   });
   return added.length === 0 ? file : { ...file, info: { ...file.info, warnings: [...warnings, ...added] } };
 }
@@ -209,18 +212,22 @@ function findSource(replays: Replays, info: RunInfo, leak: ResourceGrowth): Sour
   return byLine.sort((a, b) => b.steps - a.steps)[0]?.source;
 }
 
-const resourceNames: Readonly<Record<ResourceKind, StructuredMessage>> = {
+/** Any other resource is a task of the program's runtime. */
+const descriptorNames: Partial<Record<ResourceKind, StructuredMessage>> = {
   socket: msg('leak/sockets', 'sockets'),
   acceptedSocket: msg('leak/accepted-sockets', 'accepted connections'),
   file: msg('leak/files', 'file descriptors'),
-  goroutine: msg('leak/goroutines', 'goroutines'),
 };
 
-function describeLeak({ owner, kind, from, to }: ResourceGrowth, location?: SourceLine): RunWarning {
+function describeLeak(
+  { owner, kind, from, to }: ResourceGrowth,
+  tasksName: StructuredMessage,
+  location?: SourceLine,
+): RunWarning {
   const message = msg(
     'leak/found',
     '{program} leaks {resources}: their number rose from {from} to {to}. It keeps rising when the faults are repeated, and does not return afterwards.',
-    { program: owner.program, resources: resourceNames[kind], from, to },
+    { program: owner.program, resources: descriptorNames[kind] ?? tasksName, from, to },
   );
   return { ...message, leaked: kind, ...(location && { location }) };
 }

@@ -18,6 +18,8 @@ import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
 import type { Reason } from '../trace/summary/outcome.ts';
 import { compareSeeds, singleFaultSeed } from '../base/seed.ts';
 import { testCosts, workOf } from './budget.ts';
+import { type ServiceOverrides, serviceOverridesOf } from '../trace/service_overrides.ts';
+import type { ServiceProfile } from '../trace/summary/service_profile.ts';
 
 /** Determines a swarm's runs. The same plan gives the same runs in the same order on every machine. */
 export interface SwarmPlan {
@@ -141,14 +143,12 @@ function ordinaryRun(
 }
 
 /** The summary of one run. It is plain JSON, and is one line of the results file. */
-export interface SwarmResult extends RunResult {
+export interface SwarmResult extends RunResult, ServiceOverrides {
   readonly canary: boolean;
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
   readonly bugs: readonly string[];
-  /** See `RunOptions.etcd`. */
-  readonly etcd?: string;
   /** The trace's digest, or null if the run did not finish. */
   readonly digest: string | null;
   readonly virtualNs: number;
@@ -198,7 +198,7 @@ const failuresMax = 3;
 const linesMax = 12;
 
 /** Summarizes a run that finished, as an ordinary one. The caller sets `canary` if it was a canary. */
-export function resultOf(file: RunFile, timing: Timing): SwarmResult {
+export function resultOf(file: RunFile, timing: Timing, profiles: readonly ServiceProfile[]): SwarmResult {
   const { info } = file;
   const { options, verdict, summary, sometimes } = info;
   const { ok, fail, unknown } = summary.operations;
@@ -221,7 +221,7 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
     ...countFailpoints(info),
     ...(info.fingerprint && { fingerprint: info.fingerprint }),
     ...(!verdict.passed && info.strategies && { strategies: info.strategies }),
-    failures: verdict.passed ? [] : failuresOf(info),
+    failures: verdict.passed ? [] : failuresOf(info, profiles),
   };
 }
 
@@ -263,11 +263,12 @@ export function brokenResult(
   };
 }
 
-type ResultSettings = Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs' | 'etcd'>;
+type ResultSettings = Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs'> & ServiceOverrides;
 
 /** Picks the options that a result needs for its reproduce command. */
-export function settingsOf({ members, clients, durationMs, bugs, etcd }: ResultSettings) {
-  return { members, clients, durationMs, bugs: [...bugs], ...(etcd !== undefined && { etcd }) };
+export function settingsOf(settings: ResultSettings) {
+  const { members, clients, durationMs, bugs } = settings;
+  return { members, clients, durationMs, bugs: [...bugs], ...serviceOverridesOf(settings) };
 }
 
 /** Counts how often each armed failpoint fired. Returns no field if the run armed none. */
@@ -285,12 +286,15 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
 }
 
 /** Returns the first few reasons why a run did not pass: its violations, or else its undecided checks. */
-function failuresOf({ scenario, verdict, activity }: RunInfo): Failure[] {
+function failuresOf(
+  { scenario, verdict, activity }: RunInfo,
+  profiles: readonly ServiceProfile[],
+): Failure[] {
   if (verdict.violations.length > 0)
     return verdict.violations.slice(0, isSuiteRun(activity) ? Infinity : failuresMax).map((each, at) => {
       // The pattern lets the user list this violation as a known failure.
       const pattern = patternOf(each);
-      const headline = headlineOf(each, verdict.violations);
+      const headline = headlineOf(each, profiles, verdict.violations);
       const entries = at === 0 && pattern && verdict.violations.length > 1 && entriesFor(verdict.violations);
       return {
         ...failureOf(scenario, each),
@@ -380,8 +384,11 @@ export interface Disagreement {
 
 /** The facts about a swarm's scenarios that their results lack. */
 interface TallyContext {
-  /** The names of the built-in scenarios (default: none). */
-  readonly builtIn?: ReadonlySet<string>;
+  /** The names of the built-in scenarios, and the profiles of their services (default: none). */
+  readonly builtIn?: {
+    readonly scenarios: ReadonlySet<string>;
+    readonly profiles: readonly ServiceProfile[];
+  };
   /** By scenario name: its own duration. Only for a swarm with short runs. */
   readonly fullDurationsMs?: ReadonlyMap<string, number>;
 }
@@ -493,10 +500,7 @@ export function runKey({ scenario, seed, canary: isCanary }: SwarmRun): string {
 
 /** Identifies a run across campaigns, by all inputs that determine its digest. */
 function runKeyWithSettings(result: SwarmResult): string {
-  const { members, clients, durationMs, bugs, etcd } = result;
-  const parts = [runKey(result), members, clients, durationMs, ...bugs];
-  if (etcd !== undefined) parts.push(etcd);
-  return parts.join(' ');
+  return `${runKey(result)} ${JSON.stringify(settingsOf(result))}`;
 }
 
 /** Orders results by scenario and seed, so that a report does not depend on thread timing. */
@@ -554,11 +558,11 @@ export function tallyGoals(runs: readonly SwarmResult[], fullDurationMs?: number
 
 /**
  * Returns a key that is equal for failed runs with the same cause. It is the first failure's signature, with
- * the scenario left out if other scenarios can have that very bug: at the same source line, or in the etcd
+ * the scenario left out if other scenarios can have that very bug: at the same source line, or in the code
  * that the built-in scenarios share. Otherwise two scenarios may break one property with unrelated programs.
  */
-export function causeKey(run: SwarmResult, isBuiltIn: boolean): string {
-  const { scenario, etcd = '', checked = [], outcome } = run;
+export function causeKey(run: SwarmResult, isBuiltIn: boolean, profiles: readonly ServiceProfile[]): string {
+  const { scenario, checked = [], outcome } = run;
   const [failure] = run.failures;
   if (failure === undefined) return scenario;
   const { signature, location, subject, scope } = failure;
@@ -566,9 +570,11 @@ export function causeKey(run: SwarmResult, isBuiltIn: boolean): string {
   if (!signature.startsWith(`${scenario} `)) return signature;
   // The signature of a spin has no line.
   const hasLine = location !== undefined && subject?.kind !== 'process:spin';
-  const runsEtcd = checked.some((id) => id.startsWith('etcd/'));
-  const isShared = hasLine || (isBuiltIn && scope !== 'scenario' && (runsEtcd || outcome === 'internal'));
-  return isShared ? ` ${etcd}${signature.slice(scenario.length)}` : signature;
+  const runsSharedCode = profiles.some((each) => each.runsSharedCode?.(checked));
+  const isShared =
+    hasLine || (isBuiltIn && scope !== 'scenario' && (runsSharedCode || outcome === 'internal'));
+  const overrides = JSON.stringify(serviceOverridesOf(run));
+  return isShared ? ` ${overrides}${signature.slice(scenario.length)}` : signature;
 }
 
 /** Groups failed runs by cause, largest group first. A suite's run is in the group of each failure. */
@@ -579,7 +585,9 @@ export function groupFailures(runs: readonly SwarmResult[], { builtIn }: TallyCo
     return [...bySignature.values()].map((failures) => ({ ...run, failures }));
   });
   failed.sort((a, b) => compareSeeds(a.seed, b.seed) || (a.work ?? 0) - (b.work ?? 0));
-  return [...Map.groupBy(failed, (run) => causeKey(run, builtIn?.has(run.scenario) === true)).values()]
+  const causeOf = (run: SwarmResult): string =>
+    causeKey(run, builtIn?.scenarios.has(run.scenario) === true, builtIn?.profiles ?? []);
+  return [...Map.groupBy(failed, causeOf).values()]
     .map((own) => ({ example: own[0]?.failures[0] as Failure, runs: own }))
     .sort(
       (a, b) => b.runs.length - a.runs.length || compareStrings(a.example.signature, b.example.signature),

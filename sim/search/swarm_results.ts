@@ -29,9 +29,10 @@ import {
 import { precedence } from '../trace/summary/outcome.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
 import { type RecordedEnv, recordedEnvSchema } from '../trace/recorded_env.ts';
+import { type ServiceOverrides, serviceOverridesShape } from '../trace/service_overrides.ts';
 
 /** A session's header. It has the settings that must match for results to belong to the same campaign. */
-export interface SessionLine {
+export interface SessionLine extends ServiceOverrides {
   readonly kind: 'detcd swarm';
   readonly version: number;
   /** detcd's version, for reports. */
@@ -47,8 +48,6 @@ export interface SessionLine {
   readonly clients?: number;
   readonly durationMs?: number;
   readonly bugs: readonly string[];
-  /** See `RunOptions.etcd`. */
-  readonly etcd?: string;
   /** The known failures that a flag or an option added, and the path that the flag named. */
   readonly knownFailures?: readonly KnownFailure[];
   readonly knownFailuresPath?: string;
@@ -117,7 +116,7 @@ const sessionSchema = versionSchema.extend({
   defaults: z.record(z.string(), sizes).optional(),
   fingerprints: z.record(z.string(), fingerprint).optional(),
   bugs: strings,
-  etcd: z.string().optional(),
+  ...serviceOverridesShape(z.string()),
   knownFailures: knownFailuresSchema.optional(),
   knownFailuresPath: z.string().optional(),
   sources: z.record(z.string(), z.object({ path: z.string(), env: recordedEnvSchema.optional() })),
@@ -140,7 +139,7 @@ const runSchema = z.object({
   canary: z.boolean(),
   ...sizes.shape,
   bugs: strings,
-  etcd: z.string().optional(),
+  ...serviceOverridesShape(z.string()),
   passed: z.boolean(),
   outcome: z.enum(precedence).optional(),
   checks: z.record(z.string(), strings).optional(),

@@ -67,6 +67,7 @@ import { debugSingleSeed, reportSingleSeed } from './single_seed.ts';
 import type { SourceLine, Violation } from '../trace/violation.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { withFailure } from '../trace/failure.ts';
+import { builtInProfiles } from '../services/profiles.ts';
 
 /**
  * Thrown when a seed fails, a goal is never reached, or the test is inconclusive. For a failed seed, the
@@ -533,7 +534,11 @@ class RunningTest {
   private restateFailure(original: RunFile, reported: RunFile, directory?: string): void {
     this.decided = this.decided.map((run) => {
       if (run.passed || run.digest !== original.info.digest) return run;
-      const { failures } = resultOf({ ...reported, info: redactedInfo(this.scenario, reported) }, run);
+      const { failures } = resultOf(
+        { ...reported, info: redactedInfo(this.scenario, reported) },
+        run,
+        builtInProfiles,
+      );
       const linked = { ...run, failures };
       if (directory !== undefined) this.saved.set(linked, linkFrom(runsDirectory, directory));
       return linked;

@@ -17,6 +17,7 @@ import type { Lane } from '../base/lane.ts';
 import type { Obstacle } from './obstacle.ts';
 import type { KnownFailure, KnownFailureCount } from './known_failure.ts';
 import type { RecordedEnv } from './recorded_env.ts';
+import type { ServiceOverrides } from './service_overrides.ts';
 
 /** Something that does not fail a run, but may limit what it shows, such as a missing native add-on. */
 export interface RunWarning extends StructuredMessage {
@@ -183,7 +184,7 @@ export interface MeasurementInputs {
   readonly hasDefaultMetrics?: true;
 }
 
-export interface RunOptions {
+export interface RunOptions extends ServiceOverrides {
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
@@ -199,8 +200,6 @@ export interface RunOptions {
    */
   readonly knobs?: Knobs;
   readonly bugs: readonly string[];
-  /** The release or checkout of upstream etcd that `--etcd` chose. Absent without that flag. */
-  readonly etcd?: string;
   /** The variables of `--env`, with null for a value that was not saved. Absent without that flag. */
   readonly env?: RecordedEnv;
   /** The known failures that an option or a flag added to the scenario's. Absent if there are none. */
@@ -212,11 +211,6 @@ export interface RunOptions {
   readonly imported?: readonly ImportedRecord[];
   /** The scenario's file, unless the scenario is built in. A replay needs that file. */
   readonly source?: ScenarioSource;
-}
-
-/** Returns a run's `etcd`, unless it names an official release, such as `3.6` or `v3.7.0-rc.1`. */
-export function checkoutOf({ etcd }: RunOptions): string | undefined {
-  return /^v?\d+\.\d+(?:\.\d+(?:-(?:alpha|beta|rc)\.\d+)?)?$/.test(etcd ?? '') ? undefined : etcd;
 }
 
 /** The knobs that differ from their defaults, by name. etcd's are in sim/services/etcd/state/knobs.ts. */

@@ -7,6 +7,7 @@ import { type RunInfo, TraceFormatError } from './run_info.ts';
 import { withoutFigures } from './stored_info.ts';
 import { knownFailureCountsSchema, knownFailuresSchema } from './known_failure.ts';
 import { recordedEnvSchema } from './recorded_env.ts';
+import { serviceOverridesShape } from './service_overrides.ts';
 
 const text = z.string();
 const flag = z.boolean();
@@ -294,7 +295,7 @@ const runInfo = z.object({
     inputPath: z.optional(arrayOf(count)),
     knobs: z.optional(z.record(text, integer)),
     bugs: arrayOf(name),
-    etcd: name.optional(),
+    ...serviceOverridesShape(name),
     env: recordedEnvSchema.optional(),
     knownFailures: knownFailuresSchema.optional(),
     imported: z.optional(

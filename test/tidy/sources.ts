@@ -20,6 +20,19 @@ export interface Source {
 
 const directories = ['core', 'sim', 'scenarios', 'cli', 'fleet', 'viz', 'test', 'tools', 'bench'];
 
+/** The directories of sim/ that must not depend on any particular service or runtime, lowest layer first. */
+export const genericDirectories = [
+  'base',
+  'world',
+  'protocols',
+  'faults',
+  'trace',
+  'checkers',
+  'run',
+  'search',
+  'explain',
+].map((name) => `sim/${name}/`);
+
 function walk(directory: string): string[] {
   return readdirSync(directory)
     .toSorted((a, b) => (a < b ? -1 : 1))

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { importsOf, root, type Source, sources } from './sources.ts';
+import { genericDirectories, importsOf, root, type Source, sources } from './sources.ts';
 
 const all = sources();
 const isUnder = (source: Source, ...prefixes: string[]): boolean =>
@@ -49,14 +49,9 @@ const coreLayers = [
  */
 const sharedCore = /^core\/(raft\/message_names\.ts$|base\/|ports\.ts$|limits\.ts$|version\.ts$)/;
 
-/** The directories of sim/ that must not depend on any particular service or runtime, lowest layer first. */
-const generic = ['base', 'world', 'protocols', 'faults', 'trace', 'checkers', 'run', 'search', 'explain'].map(
-  (name) => `sim/${name}/`,
-);
-
 /** The layers above core/, lowest first. */
 const layers = [
-  ...generic,
+  ...genericDirectories,
   'sim/host/',
   'sim/watchdog/',
   'sim/runtimes/',
@@ -67,6 +62,9 @@ const layers = [
   'cli/',
   'fleet/',
 ];
+
+/** The parts of the services and the runtimes that read a trace without its scenario. */
+const forReaders = ['sim/services/etcd/faults/', 'sim/services/profiles.ts', 'sim/runtimes/go_tasks.ts'];
 
 function hasPrefix(path: string, prefixes: readonly string[]): boolean {
   return prefixes.some((prefix) => path.startsWith(prefix));
@@ -114,7 +112,7 @@ describe('layering', () => {
 
   it('the generic directories of sim import nothing of etcd', () => {
     const wrong = all
-      .filter((source) => hasPrefix(source.path, generic))
+      .filter((source) => hasPrefix(source.path, genericDirectories))
       .flatMap((source) =>
         importsOf(source)
           .filter((target) => target.startsWith('core/') && !sharedCore.test(target))
@@ -123,9 +121,9 @@ describe('layering', () => {
     expect(lines(wrong)).toBe('');
   });
 
-  it('the generic directories of sim never branch on a kind of service', () => {
-    const branch = /(?:[=!]== |case )'(?:etcd|node|callback|redis)'|\b(?:machines|services)\.etcd\b/;
-    const wrong = all.filter(({ path, text }) => hasPrefix(path, generic) && branch.test(text));
+  it('the generic directories of sim never branch on the callback runtime, whose name is an ordinary word', () => {
+    const branch = /(?:[=!]== |case )'callback'/;
+    const wrong = all.filter(({ path, text }) => hasPrefix(path, genericDirectories) && branch.test(text));
     expect(lines(wrong.map(({ path }) => path))).toBe('');
   });
 
@@ -223,7 +221,7 @@ describe('layering', () => {
           return (
             /^(scenarios|core|cli)\//.test(target) ||
             (target.startsWith('sim/') &&
-              !hasPrefix(target, ['sim/base/', 'sim/trace/', 'sim/faults/', 'sim/services/etcd/faults/']))
+              !hasPrefix(target, ['sim/base/', 'sim/trace/', 'sim/faults/', ...forReaders]))
           );
         })
         .map((target) => `${source.path} imports ${target}`),

@@ -13,6 +13,7 @@ import { outlineOf } from '../../sim/trace/summary/outline.ts';
 import { describeServed } from '../../sim/trace/summary/served_text.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { chaptersOf, modelOf } from './page_model.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /** Runs a script once n1 leads. */
 function runOf(script: (nemesis: EtcdNemesis) => Script, scenario: Partial<Scenario> = {}): RunFile {
@@ -136,7 +137,8 @@ describe('the outline of a pass', { tags: 'slow' }, () => {
 
   it('claims linearizability only if that check held on the whole history', () => {
     const { info } = runOf(function* () {}, { durationMs: 500 });
-    const held = (change: Partial<RunInfo>): string => describeHeld({ ...info, ...change }).message;
+    const held = (change: Partial<RunInfo>): string =>
+      describeHeld({ ...info, ...change }, builtInProfiles).message;
     expect(held({})).toMatch(/^the history is linearizable, and \d+ other checks held$/);
     const program = { id: info.lanes.length, kind: 'machine', name: 'api', service: 'node' } as const;
     expect(held({ lanes: [...info.lanes, program] })).toMatch(/^etcd's history is linearizable/);

@@ -20,7 +20,7 @@ function infoOf(scenario: Scenario): RunInfo {
   const { service, metrics, leaderChanges } = info.summary;
   const model = modelOf(file);
   const total = (counts: readonly number[]): number => counts.reduce((sum, count) => sum + count, 0);
-  expect(total(Object.values(resultOf(file, { wallMs: 0, endedMs: 0 }).faults))).toBe(countFaults(info));
+  expect(total(Object.values(resultOf(file, { wallMs: 0, endedMs: 0 }, []).faults))).toBe(countFaults(info));
   expect(metrics?.['longestOutageMs']).toBe((service?.longestOutage?.durationNs ?? 0) / 1e6);
   expect(metrics?.['leaderChanges']).toBe(leaderChanges);
   expect(outlineOf(model)).toEqual(outlineOf(file));

@@ -53,8 +53,11 @@ export function parseReference(pages: ReadonlyMap<string, string>): Reference {
     (bases.get(type) ?? []).flatMap((base) => [base, ...ancestorsOf(base)]);
   for (const type of bases.keys())
     for (const base of ancestorsOf(type))
-      for (const name of own)
-        if (name.startsWith(`${base}.`)) reference.names.add(type + name.slice(base.length));
+      for (const name of own.filter((each) => each.startsWith(`${base}.`))) {
+        const [inherited, types] = [type + name.slice(base.length), reference.types.get(name)];
+        reference.names.add(inherited);
+        if (types !== undefined) reference.types.getOrInsert(inherited, types);
+      }
   return reference;
 }
 

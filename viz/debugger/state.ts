@@ -6,7 +6,6 @@ import type {
   Answer,
   DirectoryAnswer,
   FileAnswer,
-  Goroutine,
   QueryAnswer,
   Question,
 } from '../../sim/trace/queries/question.ts';
@@ -30,6 +29,7 @@ import {
   textButton,
   toolbar,
 } from './parts.ts';
+import type { Goroutine } from '../../sim/runtimes/go_tasks.ts';
 
 const rowsMax = 500;
 const hexBytesMax = 4096;

@@ -28,6 +28,7 @@ import {
   scroller,
   textButton,
 } from './parts.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 const nsPerMs = 1_000_000;
 
@@ -144,7 +145,7 @@ export class WhatIfPanel implements Panel {
 
 function verdictLine(name: VerdictName, violation: Violation | undefined, after: Child): HTMLElement {
   const labels = { passed: t`\u2713 passed`, failed: t`\u2717 failed`, inconclusive: t`? inconclusive` };
-  const message = violation && translatedMessage(headlineOf(violation) ?? violation);
+  const message = violation && translatedMessage(headlineOf(violation, builtInProfiles) ?? violation);
   return h(
     'p',
     { class: `what-if-verdict is-${name}` },

@@ -17,6 +17,7 @@ import { languageSwitch, logo } from './header.ts';
 import { type Challenge, challenges, countedFaults, type Score, scoreOf } from '../challenges/challenges.ts';
 import { readStored, writeStored } from '../model/storage.ts';
 import '../style/challenges.css';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /** How long a check leaves the player's faults in place, so that timeouts and leases can run out. */
 const aftermathMs = 10_000;
@@ -120,7 +121,8 @@ function describeScore(challenge: Challenge, score: Score, model: RunModel): Chi
       ];
     case 'not violated': {
       const { others } = score;
-      const other = others[0] && translatedMessage(headlineOf(others[0], others) ?? others[0]);
+      const other =
+        others[0] && translatedMessage(headlineOf(others[0], builtInProfiles, others) ?? others[0]);
       const endNs = faultsEndOf(info);
       return [
         head(t`The property still holds`),

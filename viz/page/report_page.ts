@@ -29,6 +29,7 @@ import { reportHeadline } from '../report/report_headline.ts';
 import { firstSelection, windowOfSteps } from '../report/rows.ts';
 import { SequenceDiagram } from '../report/sequence_diagram.ts';
 import { stepDetails } from '../report/step_details.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /** Below this width the page is one column, as in style/report.css. */
 const narrow = '(width < 1000px)';
@@ -40,7 +41,7 @@ export function reportPage(
   theme: Theme,
   dock: DebuggerDock | null,
 ): { readonly element: HTMLElement; readonly view: AddressedView } {
-  const { failure } = summaryOf(model.info);
+  const { failure } = summaryOf(model.info, builtInProfiles);
   const explanation = failure?.message === undefined ? withoutMessageRow(explained) : explained;
   const fitted = windowOfSteps(explanation, model);
   const addressOf = (event: number, around = fitted): string => {

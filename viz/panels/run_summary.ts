@@ -15,6 +15,8 @@ import type { RunModel } from '../model/run_model.ts';
 import { formatCount, t, translatedMessage } from '../model/text.ts';
 import { isTestRun } from '../../sim/trace/summary/suite.ts';
 import { describeTestCounts } from '../report/test_sections.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
 /** Lists the run's fault strategies, and the routes and data that its workload exercised. */
 export function exercisedFacts({ info }: RunModel): (readonly [label: string, names: string])[] {
@@ -104,7 +106,7 @@ export class RunSummary {
     const lead =
       faults > 0 ? t`${faults} faults in ${length}` : live ? t`No faults yet` : t`No faults in ${length}`;
     const hasPassed = info.verdict.passed && info.verdict.checks.length > 0;
-    const rows = incidentRows(outline.incidents, info);
+    const rows = incidentRows(outline.incidents, info, builtInFaults);
     const uncounted = hasPassed && outline.served && describeUncounted(outline.served);
     const summary = section(
       t`What happened`,
@@ -113,7 +115,11 @@ export class RunSummary {
         : [
             h('p', { class: 'summary-lead' }, isTestRun(info) ? describeTestCounts(info) : lead),
             hasPassed && !isTestRun(info)
-              ? h('p', { class: 'summary-held' }, t`Passed: ${translatedMessage(describeHeld(info))}.`)
+              ? h(
+                  'p',
+                  { class: 'summary-held' },
+                  t`Passed: ${translatedMessage(describeHeld(info, builtInProfiles))}.`,
+                )
               : null,
           ]),
       rows.length === 0 ? null : h('ol', { class: 'incident-rows' }, ...rows.map(outlineItem)),

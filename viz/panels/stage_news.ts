@@ -38,6 +38,7 @@ import {
   refusalBetween,
   stormAt,
 } from './stage_reasons.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /** The parts of a lesson's step that decide its headlines. Times are virtual. */
 export interface StepNews {
@@ -241,7 +242,10 @@ function flagNews({ trace, info }: RunModel, { kind, event, label, description }
   if (trace.kinds[event] === Kind.note) return translatedMessage(description);
   const { violations } = info.verdict;
   const violation = violations.find((each) => each === description);
-  return translatedMessage((violation && headlineOf(violation, violations)) ?? description) || label;
+  return (
+    translatedMessage((violation && headlineOf(violation, builtInProfiles, violations)) ?? description) ||
+    label
+  );
 }
 
 // --- Beginners

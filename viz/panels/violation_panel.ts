@@ -9,6 +9,7 @@ import { Kind } from '../../sim/trace/kinds.ts';
 import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { isTestRun } from '../../sim/trace/summary/suite.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /**
  * Shows one violation at a time, with its details and a button that jumps to it. Returns null if there are
@@ -56,7 +57,7 @@ export function violationPanel(session: Session, reportHref: string): HTMLElemen
 
 function describeViolation(violations: readonly Violation[], at: number): Child[] {
   const shown = violations[at] as Violation;
-  const headline = headlineOf(shown, violations);
+  const headline = headlineOf(shown, builtInProfiles, violations);
   const limits = shown.details.filter(({ role }) => role === 'beyondLimits');
   const details = shown.details.filter((line) => !limits.includes(line));
   return [

@@ -8,6 +8,7 @@ import type { FailureSummary } from '../../sim/trace/summary/summary.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /** Renders the top of a report. */
 export function reportHeadline({ explanation, input }: RunInfo, failure: FailureSummary): HTMLElement {
@@ -40,7 +41,7 @@ export function reportHeadline({ explanation, input }: RunInfo, failure: Failure
 function furtherViolations(others: readonly Violation[]): HTMLElement | null {
   if (others.length === 0) return null;
   const items = others.map((each) =>
-    h('li', {}, h('code', {}, each.id), ' ', translatedMessage(headlineOf(each) ?? each)),
+    h('li', {}, h('code', {}, each.id), ' ', translatedMessage(headlineOf(each, builtInProfiles) ?? each)),
   );
   return h(
     'details',

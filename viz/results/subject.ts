@@ -7,6 +7,7 @@ import { formatCount, t, translatable, translated, translatedMessage } from '../
 import { describeService, noteList } from '../panels/verdict_notes.ts';
 import { openRun, runAt, runName, type TalliedSubject, wayToOpen } from './open_run.ts';
 import { folded, section, shareOfRuns, statusLabels, table, withArrowKeys } from './parts.ts';
+import { builtInProfiles } from '../../sim/services/profiles.ts';
 
 /** Names what a run's button does. A saved page cannot repeat a run, and shows its command instead. */
 function actionLabel(subject: TalliedSubject, index: RunIndex): string {
@@ -51,7 +52,9 @@ export function findingCard(
         runs === 1 || index !== smallest ? t`Open ${name}` : t`Open the smallest run: ${name}`,
       );
     });
-  const bugs = examples.slice(0, 1).flatMap((index) => injectedBugsOf(runAt(subject, index).options.bugs));
+  const bugs = examples
+    .slice(0, 1)
+    .flatMap((index) => injectedBugsOf(runAt(subject, index).options.bugs, builtInProfiles));
   const label = {
     ...statusLabels,
     passed: translatable('known failure'),

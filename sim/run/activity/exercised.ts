@@ -49,7 +49,7 @@ export function findExercised(
   const namesOf = (wanted: AccessKind): string[] =>
     accesses.filter(({ kind }) => kind === wanted).map(({ name }) => name);
   if (requests.length + accesses.length === 0) return undefined;
-  const hasEmbedded = connections.some(({ port }) => port === undefined);
+  const embedded = connections.filter(({ port }) => port === undefined).map(({ engine }) => engine.name);
   return sumExercised([
     {
       routes: routesOf(requests.filter(({ disposition }) => disposition === 'succeeded')),
@@ -57,7 +57,7 @@ export function findExercised(
       read: namesOf('read'),
       written: namesOf('write'),
       failedWrites: namesOf('failedWrite'),
-      databases: [...databases, ...(hasEmbedded ? ['SQLite'] : [])],
+      databases: [...databases, ...new Set(embedded)],
     },
   ]);
 }

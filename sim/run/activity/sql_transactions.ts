@@ -36,12 +36,9 @@ export interface Transaction {
   outcome: 'open' | 'committed' | 'withdrawn' | 'failed' | 'lost' | 'inDoubt';
 }
 
-/** The errors of Postgres and SQLite for a duplicate key. */
-const duplicateCodes = new Set(['23505', 'SQLITE_CONSTRAINT_UNIQUE', 'SQLITE_CONSTRAINT_PRIMARYKEY']);
-
 /** Whether the database has rejected a statement. A duplicate key does not count: the row is there. */
-export function hasFailed({ facts: { result } }: Statement): boolean {
-  return result?.error !== undefined && !duplicateCodes.has(result.error.code);
+export function hasFailed({ engine, facts: { result } }: Statement): boolean {
+  return result?.error !== undefined && !engine.duplicateCodes.includes(result.error.code);
 }
 
 /** Returns the number of rows that a statement has changed, if its result says so. */

@@ -33,6 +33,7 @@ export interface ServedRequest {
 /** A statement that a program has issued. */
 export interface IssuedStatement {
   readonly facts: SqlFacts;
+  readonly engine: SqlEngine;
   readonly atNs: number;
   /** Its `invoke` event, or on a client of the workload the log event of its end (-1 until then). */
   event: number;
@@ -46,8 +47,16 @@ export interface IssuedStatement {
   endsTransaction: boolean;
 }
 
+/** The facts that differ between SQL databases. */
+export interface SqlEngine {
+  readonly name: string;
+  /** The error codes for a duplicate key. */
+  readonly duplicateCodes: readonly string[];
+}
+
 /** One connection of a program to a SQL database. */
 export interface SqlConnection {
+  readonly engine: SqlEngine;
   readonly host: ProcessHost;
   /** The local port of the TCP connection. An embedded database has none. */
   readonly port: number | string | undefined;
@@ -114,6 +123,8 @@ export class DataAccess {
   oracleFailure: StructuredMessage | undefined;
   /** By process: returns the request on whose behalf it makes a system call, if its runtime knows. */
   readonly requestFinders = new WeakMap<ProcessHost, () => ServedRequest | undefined>();
+  /** Each runtime's clause on the statements that it cannot attribute to a request. */
+  readonly tracingLimits = new Set<StructuredMessage>();
   /** Each returns the options of a database that its errors since a time point to, for a baseline. */
   readonly advisers: ((sinceNs: number) => StructuredMessage[])[] = [];
   /** The names of the services that report their use here. */

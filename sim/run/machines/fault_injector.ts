@@ -33,7 +33,7 @@ import {
   type FaultAction,
 } from '../../faults/schedule.ts';
 import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../../faults/nemesis.ts';
-import { FaultRegistry } from '../../faults/registry.ts';
+import { FaultRegistry, type FaultSource } from '../../faults/registry.ts';
 import { StrategyScheduler } from '../../faults/strategy.ts';
 import { type FaultTrigger, selectorOfTrigger, triggerAt } from '../../faults/trigger.ts';
 import { FaultReach } from './fault_reach.ts';
@@ -156,8 +156,9 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   }
 
   /** Adds a service. Throws UsageError if the kind of one of its faults is taken. */
-  register(group: MachineGroup, faults: readonly AnyFaultType[], hooks: FaultHooks): void {
-    this.faults.add({ kind: this.lanes[group.machines[0] ?? 0]?.service ?? group.name, faults });
+  register(group: MachineGroup, service: FaultSource, hooks: FaultHooks): void {
+    const { faults = [] } = service;
+    this.faults.add(service);
     this.services.push({ ...group, faults, hooks });
     this.groups.set(group.name, hooks.groupView ?? this.defaultView(group));
     for (const each of faults) {
@@ -350,7 +351,11 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   }
 
   private describe(action: AnyAction): StructuredMessage {
-    return this.typeOf(action).rules.describe(action, (each) => this.world.nameOf(each));
+    return this.typeOf(action).rules.describe(
+      action,
+      (each) => this.world.nameOf(each),
+      this.faults.tasksName,
+    );
   }
 
   private whyImpossible(action: AnyAction): StructuredMessage | undefined {

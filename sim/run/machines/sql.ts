@@ -10,7 +10,13 @@
  */
 import { msg } from '../../base/message.ts';
 import { formatSqlResult, type LockWait, type SqlFacts, type SqlResult } from '../../trace/sql.ts';
-import { dataAccessOf, isInService, type IssuedStatement, type SqlConnection } from './data_access.ts';
+import {
+  dataAccessOf,
+  isInService,
+  type IssuedStatement,
+  type SqlConnection,
+  type SqlEngine,
+} from './data_access.ts';
 import type { ProcessHost } from './process.ts';
 import { TracedCall } from './traced_call.ts';
 
@@ -23,6 +29,7 @@ const descriptionLengthMax = 500;
 
 /** Traces the statements of one connection. */
 export class SqlSession implements SqlConnection {
+  readonly engine: SqlEngine;
   readonly host: ProcessHost;
   readonly port: number | string | undefined;
   readonly statements: IssuedStatement[] = [];
@@ -32,7 +39,8 @@ export class SqlSession implements SqlConnection {
   private openTransaction: number | null = null;
 
   /** `port` is the local port of the TCP connection. An embedded database has none. */
-  constructor(host: ProcessHost, port?: number | string) {
+  constructor(engine: SqlEngine, host: ProcessHost, port?: number | string) {
+    this.engine = engine;
     this.host = host;
     this.port = port;
     dataAccessOf(host.world).connections.push(this);
@@ -54,6 +62,7 @@ export class SqlSession implements SqlConnection {
     const [atNs, order] = [host.world.scheduler.nowNs, dataAccessOf(host.world).statementCount++];
     const statement = {
       facts,
+      engine: this.engine,
       call,
       request,
       atNs,

@@ -66,7 +66,8 @@ export function checkRun(run: RunParts): RunInfo {
   const attempts = run.clients.ended ?? [];
   if (isBaseline && requireSuccess(world, scenario, countKinds(run)) && world.violations.length === 0) {
     const [first] = attempts;
-    for (const each of baselineAdvice(world, first?.endNs ?? 0, first)) world.warn(messageOf(each));
+    for (const each of baselineAdvice(world, scenario.machines, first?.endNs ?? 0, first))
+      world.warn(messageOf(each));
   }
   const reports: CheckReport[] = [
     ...historyReports,
@@ -83,7 +84,7 @@ export function checkRun(run: RunParts): RunInfo {
   const found = run
     .violationsOf(reports)
     .map((each) => withEvidence(world, each))
-    .map((each) => (isBaseline ? withBaselineAdvice(world, each, attempts) : each));
+    .map((each) => (isBaseline ? withBaselineAdvice(world, scenario.machines, each, attempts) : each));
   // `metrics` may rely on a step that a violation has prevented, or that a smaller run lacks.
   const isWhole = faultSchedule === undefined && !run.hasSingleFault;
   if (metricsError && found.length === 0 && isWhole) throw metricsError;

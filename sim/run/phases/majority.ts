@@ -53,7 +53,7 @@ export function startMajorityCheck(run: RunParts): MajorityCheck | undefined {
     world.warn(
       msg(
         'majority/no-candidate',
-        'the majority check of `{group}`, which needs etcd or a group of programs, with at least three members, that `failover` does not set to `false`',
+        'the majority check of `{group}`, which needs a group of programs or a service with a majority check of its own, with at least three members, that `failover` does not set to `false`',
         { group: entry.group },
       ),
       { kind: 'leftOut' },

@@ -45,12 +45,7 @@ export function describeMemoryUse(run: RunParts, summary: RunSummary, limit: Mem
 }
 
 function describeHolder(run: RunParts, summary: RunSummary, limit: MemoryLimit): StructuredMessage {
-  if (limit.kind === 'programs')
-    return msg(
-      'memory/programs',
-      'The variables of its Node programs fill it: look for a leak, first in {machine}, which ran last',
-      { machine: limit.machine },
-    );
+  if (limit.kind === 'programs') return limit.holder;
   const parts = [...logsOf(run), ...historyOf(run, summary), ...(limit.kind === 'text' ? [] : disksOf(run))];
   const [largest] = parts.sort((a, b) => b.bytes - a.bytes);
   return largest !== undefined && largest.bytes >= shareMin * limit.limitBytes

@@ -154,7 +154,7 @@ export class RunParts {
         value,
       ]);
       checkInput(instanceSchema, Object.fromEntries(fields), `machines.${group.name}.create()`);
-      injector.register(group, group.service.faults ?? [], instance);
+      injector.register(group, group.service, instance);
       if (instance.appendOnly !== undefined) this.reads.setAppendOnly(group.name, instance.appendOnly);
       if (instance.describeCall !== undefined)
         world.callDescribers.push(instance.describeCall.bind(instance));

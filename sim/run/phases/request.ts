@@ -49,11 +49,14 @@ export function checkRequest(
   { scenario, bugs = [], faultSchedule }: RunRequest,
   { service, members }: ServiceGroup,
 ): void {
-  const known = Object.values(scenario.machines).flatMap((each) => each.bugs ?? []);
+  const services = Object.values(scenario.machines);
+  const known = services.flatMap((each) => each.bugs ?? []);
+  const listed = known.length === 0 ? 'Its services have none.' : `The bugs are ${known.join(', ')}.`;
+  const [hint = listed] = services.flatMap(({ bugsHint }) => bugsHint ?? []);
   const unknown = bugs.find((bug) => !known.includes(bug));
   if (unknown !== undefined)
     throw new UsageError(
-      `no service of ${scenario.name} has the injected bug "${unknown}". ${hintFor(unknown, known, '`detcd etcd bugs` lists those of etcd.')}`,
+      `no service of ${scenario.name} has the injected bug "${unknown}". ${hintFor(unknown, known, hint)}`,
     );
   // The minimum exists for the nemesis. A shrunk fault schedule may need fewer members.
   const { membersMin = Math.min(1, service.members) } = service;

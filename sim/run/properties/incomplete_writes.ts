@@ -51,10 +51,13 @@ interface Finding {
 /** A pattern of routes, with its policy. */
 type PolicyEntry = readonly [string, WritePolicy];
 
-const untraced = msg(
-  'writes/no-requests',
-  'requests were not compared with their writes. `incompleteWrites` follows pg and SQLite in Node, but not postgres.js or a bundled driver, and in Go only the goroutines of a handler. It also needs HTTP/1. Write a `check` of the data instead',
-);
+function describeUntraced(world: World): StructuredMessage {
+  return msg(
+    'writes/untraced',
+    'requests were not compared with their writes. `incompleteWrites` needs {limits}. Write a `check` of the data instead',
+    { limits: ['HTTP/1', ...dataAccessOf(world).tracingLimits] },
+  );
+}
 
 /** This status says that the work is yet to be done. */
 const accepted = 202;
@@ -75,7 +78,8 @@ export function checkIncompleteWrites(
   const isBlind =
     writes.length > 0 && (requests.length === 0 || writes.every(({ request }) => request === undefined));
   if (canFail) declareProperties(world, isBlind);
-  else if (isBlind && hasRoutes && !acceptsEverything(entries)) world.warn(untraced, { kind: 'unchecked' });
+  else if (isBlind && hasRoutes && !acceptsEverything(entries))
+    world.warn(describeUntraced(world), { kind: 'unchecked' });
   noteUnverifiedCommits(world, requests, entries);
   for (const [route, own] of Map.groupBy(requests, routeNamer(requests))) {
     const complete = own.filter(isComplete).map(({ commits }) => commits);
@@ -94,7 +98,7 @@ function declareProperties(world: World, isBlind: boolean): void {
   const { connections, oracles } = dataAccessOf(world);
   const hasNoSql = connections.length + oracles.length === 0;
   for (const property of [acknowledged, atomic])
-    if (isBlind || hasNoSql) world.leaveUndecided(property, untraced);
+    if (isBlind || hasNoSql) world.leaveUndecided(property, describeUntraced(world));
     else world.declare(property);
 }
 

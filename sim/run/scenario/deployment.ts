@@ -118,9 +118,6 @@ export function withoutCombinations(services: Parts): AnyService[] {
   );
 }
 
-/** These services check that their own server recovers, which a version that is not installed never does. */
-const databaseKinds: ReadonlySet<string> = new Set(['postgres', 'redis']);
-
 function describe(
   kind: 'processes' | 'versions',
   parts: Parts,
@@ -137,7 +134,7 @@ function describe(
     if (!/^[a-z][\w.-]*$/i.test(name)) reject('is not a valid name: use a word such as `v2` or `worker`.');
     if (part.numberedFirst === true || (part.faults ?? []).length > 0 || part.spares !== undefined)
       reject(`is ${part.kind}, which needs machines of its own: list it in \`machines\`.`);
-    if (kind === 'versions' && databaseKinds.has(part.kind))
+    if (kind === 'versions' && part.isUpgradable === false)
       reject(`is ${part.kind}, which cannot be upgraded: list it in \`machines\` or in processes().`);
     if (part.parts !== undefined && (kind === 'versions' || part.kind === kind))
       reject(`is ${part.kind}(): the only way to nest them is versions() inside processes().`);
@@ -145,10 +142,13 @@ function describe(
       reject(`has ${part.members} machines, but the group has ${members}: give both the same \`count\`.`);
   }
   const recoveriesMs = entries.flatMap(([, part]) => part.recoveryMs ?? []);
+  const [tasksName] = entries.flatMap(([, part]) => part.tasksName ?? []);
   return {
     kind,
     members,
     parts,
+    isConfigurable: true,
+    ...(tasksName && { tasksName }),
     hasRoles: entries.every(([, part]) => part.hasRoles === true),
     ...(recoveriesMs.length > 0 && { recoveryMs: Math.max(...recoveriesMs) }),
   };

@@ -32,6 +32,7 @@ import { type KnownFailure, knownFailuresSchema } from '../../trace/known_failur
 import type { RecoveryScript } from '../recovery/goals.ts';
 import type { RecoveryStep } from '../recovery/steps.ts';
 import type { ViolationMessage } from '../../trace/subject.ts';
+import type { ServiceOverrides } from '../../trace/service_overrides.ts';
 
 /**
  * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the
@@ -77,12 +78,34 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
    * @internal
    */
   readonly hasFailover?: boolean;
+  /**
+   * Whether it has the options `env`, `args` and `files`, to which the advice on a failing baseline points
+   * (default false).
+   * @internal
+   */
+  readonly isConfigurable?: boolean;
+  /**
+   * Whether it can be a part of `versions` (default true). It cannot if it checks that its own server
+   * recovers, because a version that is not installed never does.
+   * @internal
+   */
+  readonly isUpgradable?: boolean;
+  /**
+   * The plural by which reports call the concurrent tasks of its programs (default: `tasks`).
+   * @internal
+   */
+  readonly tasksName?: StructuredMessage;
   /** Its default for the scenario's `recoveryMs` (default 5,000). */
   readonly recoveryMs?: number;
   /** Its own faults. They are recorded, replayed and shrunk like the generic ones. */
   readonly faults?: readonly AnyFaultType[];
   /** The ids of the bugs that can be injected into it. */
   readonly bugs?: readonly string[];
+  /**
+   * A sentence that tells the user where `bugs` are listed (default: the error lists them).
+   * @internal
+   */
+  readonly bugsHint?: string;
   /** Checks the calls that a user's workload makes on its own clients. */
   readonly clientRules?: CallRules;
   /** The options that it was made from, for deriving a variant. The runner ignores them. */
@@ -94,9 +117,8 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
   /**
    * Does the slow work that all runs share, such as compiling a program. A swarm or a test calls it before
    * its first run, so that a UsageError is reported once, not as a failed seed. `create` must not rely on it.
-   * `etcd` is the version of upstream etcd that the runs use instead of the scenario's, if any.
    */
-  prepare?(parameters: { readonly etcd?: string }): void;
+  prepare?(parameters: ServiceOverrides): void;
   /** Creates the machines of one run, usually with `context.spawn`. */
   create(context: ServiceContext): ServiceInstance<State, Client, Methods>;
 }
@@ -105,7 +127,7 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
 export type AnyService = Service<unknown, unknown>;
 
 /** The inputs of a run besides its scenario and its faults. Absent values are the scenario's. */
-export interface RunParameters {
+export interface RunParameters extends ServiceOverrides {
   readonly seed: string;
   /** The size of the primary service. */
   readonly members?: number;
@@ -115,8 +137,6 @@ export interface RunParameters {
   readonly bugs?: readonly string[];
   /** Knob settings to use instead of drawing them. */
   readonly knobs?: Knobs;
-  /** The version of upstream etcd to run instead of the scenario's etcd. See `EtcdOptions.version`. */
-  readonly etcd?: string;
   /** Known failures in addition to the scenario's. */
   readonly knownFailures?: readonly KnownFailure[];
   /** The disks that the first machines start on. */
@@ -251,7 +271,7 @@ export interface ServiceInstance<
    * The options that a replay needs in order to get the same instance, such as the knobs that it drew.
    * @internal
    */
-  readonly recordedOptions?: Pick<RunOptions, 'knobs' | 'imported' | 'etcd'>;
+  readonly recordedOptions?: Pick<RunOptions, 'knobs' | 'imported'> & ServiceOverrides;
 
   /** Boot phase: the next service boots once this returns true (default: once all members have started). */
   isReady?(): boolean;

@@ -11,11 +11,11 @@ import { fullySimulated } from '../machines/process.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { LogLine } from '../world/logs.ts';
 import type { World } from '../world/world.ts';
+import type { AnyService } from '../scenario/service.ts';
 
+type Services = Readonly<Record<string, AnyService>>;
 type Quote = Pick<LogLine, 'atNs' | 'machine' | 'text'>;
 
-/** The kinds of service that have the options `env`, `args` and `files`, or whose parts have them. */
-const configurableKinds = ['node', 'go', 'processes', 'versions'];
 /** Of a longer output, the first and the last lines are shown. */
 const [firstLines, lastLines] = [5, 3];
 const failedCallsMax = 3;
@@ -26,6 +26,7 @@ const stackFrame = /^(?:\s+at |\t)/;
 /** Returns a violation of the baseline with that advice. `attempts` are the workload's ended operations. */
 export function withBaselineAdvice(
   world: World,
+  services: Services,
   violation: Violation,
   attempts: readonly Attempt[],
 ): Violation {
@@ -35,13 +36,14 @@ export function withBaselineAdvice(
   // A process that has failed quotes its own lines.
   const request =
     failed === undefined ? attempts.findLast(({ startNs }) => startNs <= violation.atNs) : undefined;
-  const advice = baselineAdvice(world, violation.atNs, request, failed);
+  const advice = baselineAdvice(world, services, violation.atNs, request, failed);
   return { ...violation, details: [...violation.details, ...advice] };
 }
 
 /** Returns the advice on what failed by `endNs`: a `request`, or else a process of the service `failed`. */
 export function baselineAdvice(
   world: World,
+  services: Services,
   endNs: number,
   request?: Attempt,
   failed?: string,
@@ -54,7 +56,7 @@ export function baselineAdvice(
   ];
   const hints = [
     ...dataAccessOf(world).advisers.flatMap((advise) => advise(startNs)),
-    ...nameFields(world, request, failed),
+    ...nameFields(services, request, failed),
   ];
   return [
     ...quotes
@@ -99,10 +101,9 @@ function failedCalls({ trace, lanes }: World, startNs: number, endNs: number): Q
     }));
 }
 
-function nameFields({ lanes }: World, request?: Attempt, failed?: string): StructuredMessage[] {
-  const programs = lanes.filter(({ service = '' }) => configurableKinds.includes(service));
-  const names = [...new Set(programs.flatMap(({ group }) => group ?? []))];
-  const fields = names
+function nameFields(services: Services, request?: Attempt, failed?: string): StructuredMessage[] {
+  const fields = Object.keys(services)
+    .filter((name) => services[name]?.isConfigurable === true)
     .filter((name) => request !== undefined || name === failed)
     .map((name) => `\`machines.${name}\``);
   if (fields.length === 0) return [];

@@ -17,6 +17,7 @@ import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { RunParameters } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
 import { baselineInputsOf, cachedRun } from './works_without_faults.ts';
+import { serviceOverridesOf } from '../../trace/service_overrides.ts';
 
 type RunInputs = RunParameters & { readonly scenario: CompleteScenario };
 
@@ -47,8 +48,8 @@ export function rejectBrokenProperty(
   const [first] = info.verdict.violations;
   const error = first?.scope === 'scenario' ? lastErrors.get(world)?.get(first.id) : undefined;
   if (first === undefined || error === undefined) return;
-  const { scenario, etcd, imported, knownFailures } = request;
-  const key = JSON.stringify(['properties', etcd, imported?.length, knownFailures]);
+  const { scenario, imported, knownFailures } = request;
+  const key = JSON.stringify(['properties', serviceOverridesOf(request), imported?.length, knownFailures]);
   const withoutFaults = withoutGuard(() =>
     cachedRun(scenario, key, () => {
       const baseline = simulate({ scenario, ...baselineInputsOf(request) });

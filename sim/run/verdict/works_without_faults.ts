@@ -27,6 +27,7 @@ import type { BaselineTests, TestName } from '../workload/test_work.ts';
 import type { World } from '../world/world.ts';
 import { rootCauseFirst } from './root_cause.ts';
 import { findFailedKinds, operationsSucceed } from './tested_something.ts';
+import { type ServiceOverrides, serviceOverridesOf } from '../../trace/service_overrides.ts';
 
 /** The places for single faults in a run without faults. */
 export interface Survey {
@@ -53,7 +54,7 @@ export interface Baseline extends Survey, BaselineTests {
 }
 
 /** The inputs of a run that its baseline shares. */
-type SharedInputs = Pick<RunParameters, 'etcd' | 'imported' | 'knownFailures'>;
+type SharedInputs = Pick<RunParameters, 'imported' | 'knownFailures'> & ServiceOverrides;
 
 /** The note of a run that has taken the place of a seed. */
 export const replacedByBaseline = msg(
@@ -80,11 +81,12 @@ export function isBaselineRun(
 }
 
 /** Returns the inputs of the baseline that belongs to a run. */
-export function baselineInputsOf({ etcd, imported, knownFailures }: SharedInputs) {
+export function baselineInputsOf(inputs: SharedInputs) {
+  const { imported, knownFailures } = inputs;
   return {
     seed: baselineSeed,
     faultSchedule: [],
-    ...(etcd !== undefined && { etcd }),
+    ...serviceOverridesOf(inputs),
     ...(imported && { imported }),
     ...(knownFailures && { knownFailures }),
   };
@@ -102,11 +104,11 @@ export function findBaseline(
   simulate: () => { readonly result: Baseline; readonly world: World },
   user?: World,
 ): Baseline | undefined {
-  const { scenario, etcd, imported, knownFailures = [], leftOutTests } = request;
+  const { scenario, imported, knownFailures = [], leftOutTests } = request;
   if (!hasBaseline(scenario)) return undefined;
   return cachedRun(
     scenario,
-    JSON.stringify([etcd, imported?.length, knownFailures, leftOutTests]),
+    JSON.stringify([serviceOverridesOf(request), imported?.length, knownFailures, leftOutTests]),
     simulate,
     user,
   );

@@ -67,8 +67,8 @@ export interface TestFailure {
   /** The runner's message. Its first line is the summary. */
   readonly lines: readonly string[];
   readonly location?: SourceLocation;
-  /** The goroutines at the time of the failure, in groups. */
-  readonly goroutines?: readonly ViolationDetail[];
+  /** The runtime's lines on the state at the time of the failure, such as its blocked goroutines. */
+  readonly details?: readonly ViolationDetail[];
   /** The feature of the runner that the test needs and the simulation lacks, such as `jest.mock()`. */
   readonly unsupported?: string;
   /** An option of the runner's configuration that was not applied, and so may be the cause. */

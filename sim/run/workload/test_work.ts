@@ -11,8 +11,8 @@ export interface TestName {
 export interface TestWork extends TestName {
   /** An estimate from counted work, which is the same on every computer. */
   cpuMs: number;
-  /** Whether it has started a goroutine, other than for a subtest. */
-  hasGoroutines: boolean;
+  /** Whether it has started a task that `preempt` can stall, other than for a subtest. */
+  isConcurrent: boolean;
 }
 
 /** The part of a baseline that concerns `tests()`. */

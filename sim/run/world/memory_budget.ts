@@ -4,6 +4,7 @@
  */
 import type { Trace } from '../../trace/trace.ts';
 import { findMemoryShortage, mebibyte, type MemoryShortage } from '../../world/host_memory.ts';
+import type { StructuredMessage } from '../../base/message.ts';
 
 /** The most text in one trace. Its report has the trace in one string, and V8's are shorter than 512 MiB. */
 const traceTextMax = 256 * mebibyte;
@@ -14,8 +15,8 @@ const textPerCheck = mebibyte;
 export type MemoryLimit =
   | MemoryShortage
   | { readonly kind: 'text'; readonly limitBytes: number }
-  /** The heap of the thread that the Node programs share. `machine` had the last turn in it. */
-  | { readonly kind: 'programs'; readonly limitBytes: number; readonly machine: string };
+  /** The heap that the programs of a runtime share. `holder` is the runtime's account of what fills it. */
+  | { readonly kind: 'programs'; readonly limitBytes: number; readonly holder: StructuredMessage };
 
 /** Decides when one run has used up its memory. */
 export class MemoryBudget {

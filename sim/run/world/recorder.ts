@@ -7,7 +7,7 @@
  */
 import { type ByteString, fromBytes } from '../../../core/base/bytes.ts';
 import type { LaneId } from '../../base/lane.ts';
-import type { StructuredMessage } from '../../base/message.ts';
+import type { StructuredMessage, PendingMessage } from '../../base/message.ts';
 import { Kind, type statusNames } from '../../trace/kinds.ts';
 import type { LockWait, SqlFacts } from '../../trace/sql.ts';
 import type { Trace } from '../../trace/trace.ts';
@@ -151,8 +151,11 @@ export class Recorder {
   readonly lastSuccesses = new Map<string, number>();
   /** The exits because of an empty event loop, with the newest `await` that was still pending. */
   readonly idleExits: OnLane<{ readonly awaited: SourceLine | undefined }>[] = [];
-  /** The lines that other goroutines reached while one was stalled. */
-  readonly overtakings: OnLane<{ readonly source: SourceLine }>[] = [];
+  /** The lines that other tasks reached while one was stalled, each with its runtime's description. */
+  readonly overtakings: OnLane<{
+    readonly source: SourceLine;
+    readonly describe: PendingMessage<'place'>;
+  }>[] = [];
   /** For each rejection that ended a process, the lines that created the promise, innermost first. */
   readonly rejections: OnLane<{ readonly lines: readonly SourceLine[] }>[] = [];
   readonly serviceEvents: RecordedServiceEvent[] = [];

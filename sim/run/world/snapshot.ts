@@ -6,6 +6,7 @@ import type { LaneId } from '../../base/lane.ts';
 import type { TracePosition } from '../../trace/trace.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { SocketState } from '../../world/tcp_segment.ts';
+import type { StructuredMessage } from '../../base/message.ts';
 
 /** The time and order of an occurrence that is not a trace event. */
 export interface Moment {
@@ -18,6 +19,8 @@ export interface Moment {
 /** A pending `await`, or a blocked goroutine. */
 export interface BlockedTask<Time = Moment> {
   readonly reason: 'promise' | 'lock' | 'send' | 'receive' | 'select' | 'group' | 'network' | 'sleep';
+  /** The object of the wait in the runtime's terms, such as `a channel`. */
+  readonly awaited: StructuredMessage;
   /** The innermost line of the user's code or, if `isInLibrary`, of a dependency. */
   readonly source: SourceLine;
   readonly isInLibrary: boolean;
@@ -29,10 +32,11 @@ export interface BlockedTask<Time = Moment> {
   readonly lastLock?: LastLock | undefined;
 }
 
-/** The last call that has acquired a mutex, and whether the task that made it has ended. */
+/** The last call that has acquired a mutex. */
 export interface LastLock {
   readonly source: SourceLine;
-  readonly hasEnded: boolean;
+  /** Its step in an explanation, which says whether the task that made it has ended. */
+  readonly label: StructuredMessage;
 }
 
 /** The part of a process's state that only its runtime knows. */

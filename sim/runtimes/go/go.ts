@@ -23,6 +23,7 @@ import { buildGo, isReleased } from './build.ts';
 import type { Substitution } from './linux_files.ts';
 import { preemptionStrategies } from './preemption.ts';
 import { describeCrash, GoRuntime, mountModule, releaseGoProcesses, reportHandlerCrash } from './runtime.ts';
+import { goTasksName } from '../go_tasks.ts';
 
 /** One machine of a `go()` service. */
 export interface GoMachine {
@@ -150,6 +151,8 @@ export function go(program: string, options: GoOptions = {}): GoService {
     options: { ...options, program: found },
     ...(typeof env === 'object' && { env }),
     members: count,
+    isConfigurable: true,
+    tasksName: goTasksName,
     recoveryMs: 10_000,
     prepare: () => void buildGo(found),
     create: (context) => createInstance(context, found, options, subject),

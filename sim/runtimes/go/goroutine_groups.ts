@@ -1,7 +1,7 @@
 /** Groups the goroutines of a failed test by the line at which they wait, for its report. */
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import type { Goroutine } from '../../trace/queries/question.ts';
 import type { SourceLine, ViolationDetail } from '../../trace/violation.ts';
+import type { Goroutine } from '../go_tasks.ts';
 
 type LocalGoroutine = Omit<Goroutine, 'machine'>;
 

@@ -7,12 +7,13 @@
 import type { BlockedTask, LastLock, Moment } from '../../run/world/snapshot.ts';
 import type { Resource } from '../../run/world/resources.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
-import type { Goroutine } from '../../trace/queries/question.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { GoBuild } from './build.ts';
 import { Mutexes } from './mutexes.ts';
 import type { Site, Symbols } from './symbols.ts';
 import type { Memory } from './wasm.ts';
+import { msg } from '../../base/message.ts';
+import type { Goroutine } from '../go_tasks.ts';
 
 /** The offsets of `sched.sp`, `sched.g`, `atomicstatus`, `goid`, `waitreason`, `parentGoid` and `gopc`. */
 const G = { sp: 56, self: 72, status: 144, id: 152, waitReason: 176, parentId: 280, createdAt: 288 } as const;
@@ -21,8 +22,17 @@ const Thread = { ofGoroutine: 48, running: 136 } as const;
 const Slice = { length: 8, capacity: 16 } as const;
 const Status = { runnable: 1, running: 2, waiting: 4, dead: 6 } as const;
 const mainId = 1;
+const awaited = {
+  lock: msg('wait/lock', 'a mutex'),
+  send: msg('wait/send', 'a receiver'),
+  receive: msg('wait/receive', 'a channel'),
+  select: msg('wait/select', 'a select'),
+  group: msg('wait/group', 'a WaitGroup or a Cond'),
+  network: msg('wait/network', 'the network'),
+  sleep: msg('wait/sleep', 'a sleep'),
+};
 /** By `waitReason`. The others are the runtime's own waits. */
-const reasons: Readonly<Record<number, BlockedTask['reason']>> = {
+const reasons: Readonly<Record<number, keyof typeof awaited>> = {
   2: 'network',
   13: 'lock',
   14: 'sleep',
@@ -139,6 +149,7 @@ export class Goroutines {
       const mutex = reason === 'lock' ? this.receiverOf(g, ...anyLock) : undefined;
       return {
         reason,
+        awaited: awaited[reason],
         source: { file: own.file, line: own.line },
         isInLibrary: own.isDependency,
         inside: own === top ? undefined : { file: top.file, line: top.line },
@@ -204,7 +215,10 @@ export class Goroutines {
     if (!call?.site) return undefined;
     const { goroutine: g, goroutineId, site } = call;
     const hasEnded = memory.uint32(g + G.status) === Status.dead || memory.uint64(g + G.id) !== goroutineId;
-    return { source: { file: site.file, line: site.line }, hasEnded };
+    const label = hasEnded
+      ? msg('wait/locker-ended', 'the goroutine that last locked that mutex has ended')
+      : msg('wait/last-lock', 'that mutex was last locked here');
+    return { source: { file: site.file, line: site.line }, label };
   }
 
   /** Returns the descriptor of the running goroutine. Only the first call has to search for it. */

@@ -335,6 +335,7 @@ export class GoScheduler {
       ...recorder.now(machine),
       lane: machine.number,
       source: { file: site.file, line: site.line },
+      describe: ({ place }) => msg('explain/overtakes', 'another goroutine reaches {place}', { place }),
     });
   }
 

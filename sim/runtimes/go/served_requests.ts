@@ -12,6 +12,9 @@ import { tapRequests } from '../../run/machines/request_tap.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import type { Goroutines } from './goroutines.ts';
 import { StreamHandlers } from './stream_handlers.ts';
+import { msg } from '../../base/message.ts';
+
+const tracingLimit = msg('writes/go-limit', 'and in Go it follows only the goroutines of a handler');
 
 function combine(taps: readonly Partial<ConnectionTap>[]): ConnectionTap {
   return {
@@ -24,6 +27,7 @@ function combine(taps: readonly Partial<ConnectionTap>[]): ConnectionTap {
 /** Follows the requests of a process to their ends, and to their statements if there is a SQL server. */
 export function followRequests(host: ProcessHost, goroutines: Goroutines): void {
   const record = dataAccessOf(host.world);
+  record.tracingLimits.add(tracingLimit);
   /** By goroutine id. A goroutine up to `newestId` is older than the request, so it works for another. */
   const unanswered = new Map<number, { readonly request: ServedRequest; readonly newestId: number }>();
   const tap = (): ConnectionTap => {

@@ -68,7 +68,7 @@ export class TestOwners {
       runs_for: (test: number, goroutine: number, isCounted: number) => {
         chargeJumps();
         // A subtest's goroutine does not count: it has called `new_test` by now.
-        if (this.goroutine !== this.owner.goroutine) this.owner.work.hasGoroutines = true;
+        if (this.goroutine !== this.owner.goroutine) this.owner.work.isConcurrent = true;
         this.owner = this.owners[test] as Owner;
         this.goroutine = goroutine;
         this.isCounted = isCounted !== 0;

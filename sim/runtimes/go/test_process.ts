@@ -167,8 +167,8 @@ export class TestProcess implements ProcessObserver {
     const waits = describeWaits(this.host, this.module);
     // Go's stack is that of its timer or of `main`. The cause is where the tests' goroutines wait.
     if (isHang(crash)) return { ...waits, lines: [text] };
-    const { goroutines = [] } = waits;
-    return { lines: [text, ...stack.map((call) => `at ${call}`)], goroutines, ...(location && { location }) };
+    const { details = [] } = waits;
+    return { lines: [text, ...stack.map((call) => `at ${call}`)], details, ...(location && { location }) };
   }
 }
 
@@ -182,7 +182,7 @@ function isHang({ text, stack }: GoCrash): boolean {
 export function describeWaits({ machine }: ProcessHost, module: string): TestFailure {
   const all = goroutinesOn(machine);
   const location = all.findLast(runsTest)?.stack.find(isInTestFile);
-  return { lines: [], goroutines: groupGoroutines(all, module), ...(location && { location }) };
+  return { lines: [], details: groupGoroutines(all, module), ...(location && { location }) };
 }
 
 /** Package `testing` prints a verdict from `report`, unless the test is about to end the process. */
@@ -206,7 +206,7 @@ function failureOf({ errors, output, inherited, goroutines }: OpenTest): TestFai
   const all = head.endsWith('error:') ? [`${head} ${next}`, ...others] : [head, next, ...others];
   return {
     lines: all.filter((each) => each !== ''),
-    ...(goroutines && { goroutines }),
+    ...(goroutines && { details: goroutines }),
     ...(file !== undefined && { location: { file: withoutVersion(file), line: Number(line) } }),
   };
 }

@@ -124,7 +124,7 @@ function createRunner(
       const output =
         onTestOutput && new TestOutput(posix.join(Path, name), flags, finished !== undefined, onTestOutput);
       const owners = new TestOwners(world.scheduler, (test) =>
-        work.getOrInsert(`${name} ${test}`, { file: name, name: test, cpuMs: 0, hasGoroutines: false }),
+        work.getOrInsert(`${name} ${test}`, { file: name, name: test, cpuMs: 0, isConcurrent: false }),
       );
       const observer = new TestProcess(host, Path, listener, output);
       const startNs = world.scheduler.nowNs;

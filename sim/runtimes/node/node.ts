@@ -163,6 +163,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       return start.env;
     },
     members: count,
+    isConfigurable: true,
     recoveryMs: 10_000,
     create(context) {
       const { world } = context;

@@ -6,10 +6,21 @@
  * Those pages never reach the virtual disk. That cannot be observed through SQLite, because the first process
  * to open a database truncates the index and rebuilds it.
  */
-import { dataAccessOf, type ServedRequest } from '../../run/machines/data_access.ts';
+import { dataAccessOf, type ServedRequest, type SqlEngine } from '../../run/machines/data_access.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { type PendingStatement, SqlSession } from '../../run/machines/sql.ts';
 import type { SqlResult } from '../../trace/sql.ts';
+import { msg } from '../../base/message.ts';
+
+const sqlite: SqlEngine = {
+  name: 'SQLite',
+  duplicateCodes: ['SQLITE_CONSTRAINT_UNIQUE', 'SQLITE_CONSTRAINT_PRIMARYKEY'],
+};
+
+const tracingLimit = msg(
+  'writes/node-limit',
+  'and in Node it follows pg and SQLite, but not postgres.js or a bundled driver',
+);
 
 /** By machine, inode number and offset. */
 const pages = new WeakMap<object, Map<number, Map<number, SharedArrayBuffer>>>();
@@ -18,6 +29,7 @@ const pages = new WeakMap<object, Map<number, Map<number, SharedArrayBuffer>>>()
 export function sqlCalls(host: ProcessHost) {
   const { machine, files } = host;
   const record = dataAccessOf(host.world);
+  record.tracingLimits.add(tracingLimit);
   const requests = new Map<number, ServedRequest>();
   const requestOf = (key: number): ServedRequest | null => requests.get(key) ?? null;
   const sessions = new Map<number, SqlSession>();
@@ -41,7 +53,7 @@ export function sqlCalls(host: ProcessHost) {
       if (connection !== undefined) connection.request = requestOf(request);
     },
     beginStatement(key: number, connection: number, sql: string, request: number): void {
-      const session = sessions.getOrInsertComputed(connection, () => new SqlSession(host));
+      const session = sessions.getOrInsertComputed(connection, () => new SqlSession(sqlite, host));
       session.request = requestOf(request);
       running.set(key, [session, session.begin(sql)]);
     },

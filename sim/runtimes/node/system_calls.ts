@@ -9,7 +9,7 @@ import { LineSplitter } from '../../run/machines/line_splitter.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Obstacle } from '../../trace/obstacle.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
-import type { StructuredMessage } from '../../base/message.ts';
+import { type StructuredMessage, msg } from '../../base/message.ts';
 import type { SourceLine, SourceLocation } from '../../trace/violation.ts';
 import type { SyncKind } from '../../world/disk/filesystem.ts';
 import { FileError } from '../../world/disk/inodes.ts';
@@ -111,8 +111,12 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
       hitCollectors.get(host.world)?.addHit(host.machine.number, hit) === true,
     mount: (path: string, folder: string): void => mounts.add(path, folder),
     reportFullHeap(limitBytes: number): void {
-      if (!host.world.isOver)
-        host.world.memory.reached ??= { kind: 'programs', limitBytes, machine: host.name };
+      const holder = msg(
+        'memory/programs',
+        'The variables of its Node programs fill it: look for a leak, first in {machine}, which ran last',
+        { machine: host.name },
+      );
+      if (!host.world.isOver) host.world.memory.reached ??= { kind: 'programs', limitBytes, holder };
     },
     /** Adds a warning to the run. Equal warnings are listed once. */
     warn: (message: StructuredMessage, where: Located = {}): void => host.world.warn(message, where),

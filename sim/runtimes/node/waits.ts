@@ -16,6 +16,7 @@ import type { SourceLine } from '../../trace/violation.ts';
 import { creationOf } from './call_sites.ts';
 import { loopOf } from './event_loop.ts';
 import { currentOrNone, type NodeProcess, realStackOf } from './process.ts';
+import { msg } from '../../base/message.ts';
 
 /** Formatting a stack is slow, so only this many of the oldest and of the newest promises are examined. */
 const promisesMax = 1000;
@@ -114,6 +115,7 @@ class WaitTracker {
       // One statement can create several promises, as `await fetch().then()` does.
       tasks.set(`${keyOf(source)} ${since}`, {
         reason: 'promise',
+        awaited: msg('wait/promise', 'a promise'),
         source,
         isInLibrary,
         inside: inside.at(-1)?.source,

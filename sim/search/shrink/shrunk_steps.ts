@@ -7,7 +7,7 @@ import { argument, type KindName } from '../../trace/kinds.ts';
 import { eventsOfKind } from '../../trace/trace.ts';
 import { formatKnobs } from '../../base/format_values.ts';
 import type { RunCase } from '../replays.ts';
-import { FaultRegistry } from '../../faults/registry.ts';
+import type { FaultRegistry } from '../../faults/registry.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { describeInvocation, type Invocation } from '../../trace/operation_label.ts';
 
@@ -18,11 +18,17 @@ const callsShownMax = 12;
  * Returns a line for the input, the knobs, each fault and each client call. Many calls are only counted per
  * client.
  */
-export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: RunCase): string[] {
+export function describeShrunkRun(
+  file: RunFile,
+  { faultSchedule, knobs }: RunCase,
+  registry: FaultRegistry,
+): string[] {
   const calls = [...workloadCalls(file), ...watchesOpened(file)];
   const listsCalls = calls.length <= callsShownMax;
   const callLines = listsCalls ? calls.map((call) => ({ atNs: call.atNs, line: formatCallLine(call) })) : [];
-  const timed = [...describeFaults(file, faultSchedule), ...callLines].sort((a, b) => a.atNs - b.atNs);
+  const timed = [...describeFaults(file, faultSchedule, registry), ...callLines].sort(
+    (a, b) => a.atNs - b.atNs,
+  );
   const knobSettings = formatKnobs(knobs);
   return [
     ...(file.info.input === undefined ? [] : [`input  ${file.info.input}`]),
@@ -39,9 +45,9 @@ export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: RunCa
 function describeFaults(
   file: RunFile,
   faultSchedule: RunCase['faultSchedule'],
+  registry: FaultRegistry,
 ): { atNs: number; line: string }[] {
   const [violation] = file.info.verdict.violations;
-  const registry = new FaultRegistry();
   const ofRecovery = file.info.faultSchedule.filter(
     ({ inRecovery, atNs }) => inRecovery === true && violation !== undefined && atNs < violation.atNs,
   );

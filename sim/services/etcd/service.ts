@@ -223,6 +223,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     recoveryMs: 0,
     faults: etcdFaults,
     bugs: bugIds,
+    bugsHint: '`detcd etcd bugs` lists those of etcd.',
     clientRules,
     create(context) {
       const {

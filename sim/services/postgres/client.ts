@@ -2,7 +2,7 @@
  * A synchronous Postgres client for detcd's own use: it runs setup scripts and the queries of properties. It
  * connects over loopback, where the server asks for no password.
  */
-import { PostgresDecoder } from '../../protocols/postgres.ts';
+import { PostgresDecoder } from './decoder.ts';
 import { type Column, encode, Message, protocolVersion, TypeOid, uint16 } from './protocol.ts';
 import type { ServerError } from './server_error.ts';
 

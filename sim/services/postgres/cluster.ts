@@ -43,6 +43,9 @@ import { publishPort } from '../../runtimes/forwarded_ports.ts';
 import { StatementTap } from './statement_tap.ts';
 import type { RecoveryScript } from '../../run/recovery/goals.ts';
 import { type RecoveryStep, waitedSeconds } from '../../run/recovery/steps.ts';
+import type { SqlEngine } from '../../run/machines/data_access.ts';
+
+const sqlEngine: SqlEngine = { name: 'Postgres', duplicateCodes: ['23505'] };
 
 /** The configuration of a primary and its replicas. */
 export interface ClusterOptions extends ServerOptions {
@@ -277,7 +280,7 @@ export class Cluster {
     tapConnections(this.world, { machine: spawned.number, port: postgresPort }, (client, port) => {
       // Replication and the queries of a check are not traced.
       if (this.world.isOver || this.servers.some((each) => each.spawned.host === client)) return undefined;
-      const session = new SqlSession(client, port);
+      const session = new SqlSession(sqlEngine, client, port);
       this.commits.add(session);
       this.clientSessions.push(session);
       return new StatementTap(session, (pid) => sessions.set(pid, session));

@@ -1,10 +1,10 @@
 /**
  * The messages of PostgreSQL's frontend/backend protocol, version 3 (chapter "Message Formats" of its
- * manual). sim/protocols/postgres.ts splits a connection into messages. This module reads their fields, and
+ * manual). decoder.ts splits a connection into messages. This module reads their fields, and
  * encodes them.
  */
 import type { ServerError } from './server_error.ts';
-import type { PostgresFrame } from '../../protocols/postgres.ts';
+import type { PostgresFrame } from './decoder.ts';
 import type { ByteRange } from '../../trace/sql.ts';
 
 /** The port on which the servers listen. */

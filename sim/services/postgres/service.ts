@@ -115,6 +115,7 @@ export function postgres(
     ...(password !== undefined && { env: { POSTGRES_PASSWORD: password } }),
     members: 1 + replicas,
     collapsed: true,
+    isUpgradable: false,
     hasRoles: replicas > 0,
     recoveryMs: replicas > 0 ? 10_000 : 5000,
     faults: replicas > 0 ? replicationFaults(failover) : [],

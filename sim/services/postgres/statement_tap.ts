@@ -12,7 +12,7 @@
  * after CommandComplete. After an error, the server skips the rest of the batch. Password messages are never
  * decoded. If the bytes violate the protocol, the tap stops.
  */
-import { PostgresDecoder } from '../../protocols/postgres.ts';
+import { PostgresDecoder } from './decoder.ts';
 import type { PendingStatement, SqlSession } from '../../run/machines/sql.ts';
 import { type ByteRange, type SqlError, sqlRowsMax, tablesWrittenBy, templateOf } from '../../trace/sql.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';

@@ -39,6 +39,7 @@ export function redis(options: RedisOptions = {}): Service<RedisState> {
     ...(password !== undefined && { env: { REDIS_PASSWORD: password } }),
     members: Math.max(1 + replicas, sentinels),
     collapsed: true,
+    isUpgradable: false,
     hasRoles: replicas > 0,
     ...(sentinels > 0 && { recoveryMs: failoverRecoveryMs }),
     prepare: () => void loadEngine('valkey'),

@@ -37,21 +37,20 @@ export interface ValueQuestion extends Omit<SourceLine, 'function'>, Period {
   readonly limit?: number | undefined;
 }
 
-/** The stacks of the goroutines of Go programs. */
-export interface GoroutinesQuestion {
-  readonly kind: 'goroutines';
-  /** A machine or a group (default: all). */
-  readonly machine?: string | undefined;
-  /** Default: the end of the run. */
-  readonly at?: RunMoment | undefined;
-}
-
 /** The lines that the current code logs. `logsOf` returns the recorded ones without a replay. */
 export interface LogsQuestion extends Period {
   readonly kind: 'logs';
 }
 
-export type Question = FileQuestion | QueryQuestion | ValueQuestion | GoroutinesQuestion | LogsQuestion;
+/** The kinds of question, with their answers. A runtime adds its own by augmenting this interface. */
+export interface KnownQuestions {
+  readonly file: [FileQuestion, FileAnswer | DirectoryAnswer];
+  readonly query: [QueryQuestion, QueryAnswer];
+  readonly value: [ValueQuestion, ValueAnswer];
+  readonly logs: [LogsQuestion, LogsAnswer];
+}
+
+export type Question = KnownQuestions[keyof KnownQuestions][0];
 
 /** A time in a run, with the last event up to it. */
 export interface Position {
@@ -113,30 +112,12 @@ export interface ValueAnswer {
   readonly isTruncated: boolean;
 }
 
-export interface Goroutine {
-  readonly machine: string;
-  readonly id: number;
-  /** The reason why it is blocked, such as `lock`, or else `waiting`, `preempted` or `runnable`. */
-  readonly state: string;
-  /** The frames outside the standard library, innermost first. */
-  readonly stack: readonly SourceLine[];
-  /** Its `go` statement, unless that is in the standard library. */
-  readonly createdAt?: SourceLine;
-}
-
-export interface GoroutinesAnswer extends Position {
-  readonly kind: 'goroutines';
-  readonly goroutines: readonly Goroutine[];
-}
-
 export interface LogsAnswer {
   readonly kind: 'logs';
   readonly logs: readonly LoggedLine[];
 }
 
-export type Answer = (
-  FileAnswer | DirectoryAnswer | QueryAnswer | ValueAnswer | GoroutinesAnswer | LogsAnswer
-) & {
+export type Answer = KnownQuestions[keyof KnownQuestions][1] & {
   /** The files and options that have changed since the run was saved. Absent if there are none. */
   readonly changed?: readonly string[];
 };

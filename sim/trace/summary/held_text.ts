@@ -5,6 +5,7 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 import { formatShortTime } from '../../faults/schedule.ts';
 import type { RunInfo } from '../run_info.ts';
 import type { CheckResult } from '../violation.ts';
+import type { ServiceProfile } from './service_profile.ts';
 
 /**
  * Adds to a check of linearizability the operations that it has not covered, such as `3 serializable reads`.
@@ -21,12 +22,10 @@ export function withUnchecked<Check extends Pick<CheckResult, 'detail'>>(
 }
 
 /** States what a run's passed checks show. It claims linearizability only if that held on some operation. */
-export function describeHeld({
-  verdict: { checks },
-  linearizations,
-  lanes,
-  summary,
-}: RunInfo): StructuredMessage {
+export function describeHeld(
+  { verdict: { checks }, linearizations, lanes, summary }: RunInfo,
+  profiles: readonly ServiceProfile[],
+): StructuredMessage {
   const passed = checks.filter(({ status }) => status === 'passed').length;
   const histories = checks.filter(({ id }) => id === 'history/linearizability');
   const isLinearizable =
@@ -41,13 +40,13 @@ export function describeHeld({
       ? msg('held/one', '1 check held for {time}', { time })
       : msg('held/checks', '{count} checks held for {time}', { count: grouped(passed), time });
   }
-  // A program in front of etcd has a check of its own only if the scenario has a `model`.
+  // A program in front of a store has a check of its own only if the scenario has a `model`.
   const services = new Set(lanes.filter(isMachine).map(({ service }) => service));
-  const isOnlyEtcds = histories.length === 1 && summary.revision > 0 && services.size > 1;
-  const whole = isOnlyEtcds
-    ? msg('held/etcd-history', "etcd's history is linearizable")
-    : msg('held/history', 'the history is linearizable');
-  // The scenario's model comes last, and gets the operations that etcd's own checker leaves out.
+  const isOfOneService = histories.length === 1 && services.size > 1;
+  const [whole = msg('held/history', 'the history is linearizable')] = isOfOneService
+    ? profiles.flatMap((each) => each.describeLinearizable?.(summary) ?? [])
+    : [];
+  // The scenario's model comes last, and gets the operations that the store's own checker leaves out.
   const unchecked = histories.at(-1)?.detail?.fields?.['unchecked'];
   const claim =
     unchecked === undefined

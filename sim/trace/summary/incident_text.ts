@@ -14,6 +14,7 @@ import { formatShortTime } from '../../faults/schedule.ts';
 import type { MemberActionName } from '../kinds.ts';
 import type { RunInfo } from '../run_info.ts';
 import { type ExitIncident, type FaultIncident, type Incident, type LossIncident } from './incidents.ts';
+import type { FaultRegistry } from '../../faults/registry.ts';
 
 /** One incident, or several of one kind. Its time and event are those of the first. */
 export interface IncidentRow extends Pick<Incident, 'kind' | 'atNs' | 'event'> {
@@ -30,6 +31,7 @@ const rowsMax = 10;
 export function incidentRows(
   incidents: readonly Incident[],
   info: RunInfo,
+  registry: FaultRegistry,
   isComplete = false,
 ): IncidentRow[] {
   const listed = incidents.filter((each) =>
@@ -53,7 +55,7 @@ export function incidentRows(
     const { kind, atNs, event } = incident;
     const group = groups.get(incident);
     if (group !== undefined && group[0] !== incident) return [];
-    const text = group ? describeGroup(incident, group, info) : describeIncident(incident, info);
+    const text = group ? describeGroup(incident, group, info, registry) : describeIncident(incident, info);
     return { kind, atNs, event, text };
   });
 }
@@ -66,10 +68,15 @@ function groupKeyOf(incident: Incident): string | null {
   return 'committedCount' in incident ? `${incident.kind} ${incident.committedCount > 0}` : incident.kind;
 }
 
-function describeGroup(first: Incident, all: readonly Incident[], info: RunInfo): StructuredMessage {
+function describeGroup(
+  first: Incident,
+  all: readonly Incident[],
+  info: RunInfo,
+  registry: FaultRegistry,
+): StructuredMessage {
   const group = msg('incident/group', '{count}x {kind}, the last at {time}', {
     count: grouped(all.length),
-    kind: describeKind(first),
+    kind: describeKind(first, registry),
     time: formatShortTime(all.at(-1)?.atNs ?? first.atNs),
   });
   const byLane = Map.groupBy(
@@ -82,21 +89,7 @@ function describeGroup(first: Incident, all: readonly Incident[], info: RunInfo)
   return machines.length === 0 ? group : withDetail(group, machines.join(', '));
 }
 
-/** The kinds of fault that etcd adds, and whose names do not explain themselves. */
-type EtcdKind =
-  | 'admin'
-  | 'flood'
-  | 'forge'
-  | 'hostile'
-  | 'repeat'
-  | 'slowClient'
-  | 'deafClient'
-  | 'vanish'
-  | 'dropMessage'
-  | 'delayMessage'
-  | 'electionTimeout';
-
-const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, StructuredMessage>> = {
+const familyNames: Readonly<Record<Exclude<Family, 'service'>, StructuredMessage>> = {
   crash: msg('family/crash', 'crash'),
   kill: msg('family/kill', 'kill'),
   stop: msg('family/stop', 'graceful stop'),
@@ -114,25 +107,14 @@ const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, Struct
   openFiles: msg('family/open-files', 'open file limit'),
   disk: msg('family/disk', 'disk fault'),
   clock: msg('family/clock', 'clock fault'),
-  admin: msg('family/admin', "operator's request"),
-  flood: msg('family/flood', 'burst of requests'),
-  forge: msg('family/forge', 'forged message'),
-  hostile: msg('family/hostile', 'invalid request'),
-  repeat: msg('family/repeat', 'duplicated messages'),
-  slowClient: msg('family/slow-client', 'slow client'),
-  deafClient: msg('family/deaf-client', 'client that stops reading'),
-  dropMessage: msg('family/drop-message', 'dropped message'),
-  delayMessage: msg('family/delay-message', 'delayed message'),
-  electionTimeout: msg('family/election-timeout', 'forced timeout'),
-  vanish: msg('family/vanish', 'lost client'),
 };
 
-function describeKind(incident: Incident): StructuredMessage {
+function describeKind(incident: Incident, registry: FaultRegistry): StructuredMessage {
   switch (incident.kind) {
     case 'fault':
       return Object.hasOwn(familyNames, incident.family)
         ? familyNames[incident.family as keyof typeof familyNames]
-        : verbatim(incident.family);
+        : (registry.find({ kind: incident.family })?.kindLabel ?? verbatim(incident.family));
     case 'election':
     case 'stepDown':
       return msg('incident/kind-election', 'election');

@@ -9,6 +9,7 @@ import type { Outcome, Reason } from './outcome.ts';
 import type { RunOptions } from '../run_info.ts';
 import type { FleetReport } from './fleet_report.ts';
 import type { MetricRow } from './comparison.ts';
+import type { ServiceOverrides } from '../service_overrides.ts';
 
 /** The content of one page. */
 export interface Results {
@@ -86,7 +87,7 @@ export interface ListedRun {
   readonly passed: boolean;
   /** Null if it did not finish. */
   readonly digest: string | null;
-  readonly options: Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs' | 'etcd'>;
+  readonly options: Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs'> & ServiceOverrides;
   readonly command: string;
   /** The directory with its trace and report, relative to the page, if they were saved. */
   readonly saved?: string | undefined;

@@ -12,6 +12,7 @@ import type { Step } from '../explanation.ts';
 import { headlineOf } from './headline.ts';
 import { type RunInfo, type VerdictName, verdictNameOf } from '../run_info.ts';
 import type { Violation, ViolationDetail } from '../violation.ts';
+import type { ServiceProfile } from './service_profile.ts';
 
 /** The summary of a run. */
 export interface Summary {
@@ -46,18 +47,21 @@ export interface FailureSummary extends Pick<Violation, 'id' | 'location'> {
 export type SummarizedRun = Pick<RunInfo, 'verdict' | 'options' | 'explanation'>;
 
 /** Returns the summary of a run. */
-export function summaryOf(run: SummarizedRun): Summary {
-  const failure = failureSummaryOf(run);
+export function summaryOf(run: SummarizedRun, profiles: readonly ServiceProfile[]): Summary {
+  const failure = failureSummaryOf(run, profiles);
   return { outcome: verdictNameOf(run.verdict), ...(failure && { failure }) };
 }
 
-function failureSummaryOf({ verdict, options, explanation }: SummarizedRun): FailureSummary | undefined {
+function failureSummaryOf(
+  { verdict, options, explanation }: SummarizedRun,
+  profiles: readonly ServiceProfile[],
+): FailureSummary | undefined {
   const { violations } = verdict;
   const [violation] = violations;
   if (violation === undefined) return undefined;
   const { id, location, name } = violation;
   const message = messageOf(violation);
-  const headline = headlineOf(violation, violations);
+  const headline = headlineOf(violation, profiles, violations);
   const steps = explanation?.steps ?? [];
   const control = explanation && describeControl(explanation);
   // The details of detcd's own safety properties list operations and events, as the steps do.
@@ -72,16 +76,16 @@ function failureSummaryOf({ verdict, options, explanation }: SummarizedRun): Fai
     steps,
     ...(control && { control }),
     findings: explanation === undefined ? [] : describeExperiments(explanation),
-    bugs: injectedBugsOf(options.bugs),
+    bugs: injectedBugsOf(options.bugs, profiles),
     others: violations.filter(
       (each, at) => at > 0 && violations.findIndex((other) => other.id === each.id) === at,
     ),
   };
 }
 
-/** Returns a run's `bugs` without the known issues of upstream etcd, which are selected and not injected. */
-export function injectedBugsOf(bugs: readonly string[]): string[] {
-  return bugs.filter((bug) => !bug.startsWith('etcd-'));
+/** Returns a run's `bugs` without the known issues of a release, which are selected and not injected. */
+export function injectedBugsOf(bugs: readonly string[], profiles: readonly ServiceProfile[]): string[] {
+  return bugs.filter((bug) => !profiles.some((each) => each.isKnownIssue?.(bug)));
 }
 
 function isAmongSteps({ role, fields }: ViolationDetail, steps: readonly Step[], isRetold: boolean): boolean {

@@ -63,7 +63,7 @@ export function leaveOutExpensiveTests({ world, seed, baseline }: WorkloadContex
   // A test that skips itself gains nothing from more seeds.
   const skipped = keysOf(whole, 'skipped');
   const leftOut = findExpensiveTests(whole.testWork.filter((test) => !skipped.has(keyOf(test)))).filter(
-    ({ period, hasGoroutines }) => index % period !== 0 && !(hasGoroutines && index < firstSeeds),
+    ({ period, isConcurrent }) => index % period !== 0 && !(isConcurrent && index < firstSeeds),
   );
   const names = leftOut.map(({ file, name }) => ({ file, name }));
   if (names.length === 0 || !passesWithout(names, whole, baseline(names))) return [];

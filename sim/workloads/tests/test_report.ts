@@ -187,20 +187,14 @@ function exclusionOf(test: string): string {
 }
 
 function contextOf(file: string, { name, failure, unsupported, evidence }: TestResult): ViolationContext {
-  const {
-    lines,
-    location,
-    goroutines = [],
-    ignoredOption,
-    unsupported: refused = [],
-  } = failure as TestFailure;
+  const { lines, location, details = [], ignoredOption, unsupported: refused = [] } = failure as TestFailure;
   const features = [refused, unsupported].flat();
   return {
     ...(location && { location }),
     cause: { file, test: name },
     details: [
       ...lines.slice(1, linesMax).map(verbatim),
-      ...goroutines,
+      ...details,
       ...(ignoredOption === undefined ? [] : [hintDetail(describeIgnored(ignoredOption))]),
       ...(features.length === 0 ? [] : [hintDetail(describeUnsupported(features))]),
     ],

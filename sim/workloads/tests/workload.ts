@@ -1,6 +1,6 @@
 /** `tests()`: a project's own tests as the workload. */
 import * as z from 'zod';
-import type { GoAddress } from '../../base/go_address.ts';
+import type { GoAddress } from '../../runtimes/go/address.ts';
 import { checkInput } from '../../base/input.ts';
 import type { Machines } from '../../run/scenario/scenario.ts';
 import type { TestSuite } from '../../run/workload/test_runner.ts';

@@ -11,6 +11,7 @@ import { headlineOf } from '../../../sim/trace/summary/headline.ts';
 import { sample } from '../../support/runs.ts';
 import { falseStatements } from './false_statements.ts';
 import { explain, lostResponse } from './support.ts';
+import { builtInProfiles } from '../../../sim/services/profiles.ts';
 
 const scripted = injectedBugs.flatMap(({ id, code, script }) =>
   script === null ? [] : { id, code, script },
@@ -21,7 +22,7 @@ it.each(sample(scripted, ({ code }) => code === 'W4' || code === 'W5'))(
   { tags: 'slow' },
   ({ id, script: { scenario, seed } }) => {
     const { explanation } = explain({ scenario, seed, bugs: [id] }, { replays: 0 });
-    expect(headlineOf(explanation.violation), 'it has a headline').toBeDefined();
+    expect(headlineOf(explanation.violation, builtInProfiles), 'it has a headline').toBeDefined();
   },
 );
 

@@ -75,7 +75,7 @@ it('shows the last success, the fault, and each failure since with its line and 
     'violation',
   ]);
   expect(explanation.steps.slice(-3, -1).map(({ source }) => source?.line)).toEqual([6, 3]);
-  expect(headlineOf(explanation.violation)?.fields).toEqual({ kind: 'GET /export' });
+  expect(headlineOf(explanation.violation, [])?.fields).toEqual({ kind: 'GET /export' });
   expect(decodeRunFile(encodeRunFile(file)).info.explanation).toEqual(explanation);
 });
 

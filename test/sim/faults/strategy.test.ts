@@ -173,7 +173,7 @@ it('names the strategy in the report of a shrunk run, and of a swarm', () => {
   const scenario = withDefaults({ ...pinging, ...fields }, 'pinging');
   const { file, accepted } = shrink({ scenario, seed: '1' }, { attempts: 10 });
   expect([accepted > 0, file.info.strategies]).toEqual([true, ['storm']]);
-  const inSwarm = resultOf(file, { wallMs: 0, endedMs: 0 });
+  const inSwarm = resultOf(file, { wallMs: 0, endedMs: 0 }, []);
   expect(describeStrategies([{ strategies: ['outage', 'storm'] }, inSwarm])).toEqual([
     'Fault strategies: storm (2), outage (1)',
   ]);

@@ -92,6 +92,17 @@ describe('a fingerprint', () => {
     expect(changed).toEqual(['<detcd>', '<options> the scenario', '<options> machines.app']);
   });
 
+  it('ignores the fields of a service that only word its reports', () => {
+    const folder = project(files);
+    const app = node(join(folder, 'app.cjs'));
+    const withFields = (fields: object) =>
+      loader.loadObject({ ...quiet, machines: { app: { ...app, ...fields } } }, join(folder, 'a.test.mjs'))
+        .origin.code;
+    const before = withFields({}).fingerprint;
+    expect(withFields({ bugsHint: 'See the manual.' }).changesSince(before)).toEqual([]);
+    expect(withFields({ members: 2 }).changesSince(before)).toEqual(['<options> machines.app']);
+  });
+
   it('ignores a new directory of stored failures', () => {
     const folder = project({ ...files, 'app.cjs': "require('fs').readdirSync('.')" });
     const before = fingerprintOf(folder);

@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { GrpcDecoder } from '../../../sim/protocols/grpc.ts';
 import { FrameFlag, FrameType, Http2Decoder, http2Preface } from '../../../sim/protocols/http2.ts';
-import { PostgresDecoder } from '../../../sim/protocols/postgres.ts';
+import { PostgresDecoder } from '../../../sim/services/postgres/decoder.ts';
 import { anyBytes, bytesOf, decodeAll, itDecodesIncrementally, textOf } from './support.ts';
 
 const { fromCharCode } = String;

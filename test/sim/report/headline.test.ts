@@ -7,6 +7,7 @@ import { invariantGuarantees } from '../../../sim/services/etcd/invariants/invar
 import { headlineOf } from '../../../sim/trace/summary/headline.ts';
 import { operationLabel } from '../../../sim/trace/operation_label.ts';
 import { createViolation, type Violation } from '../../../sim/trace/violation.ts';
+import { builtInProfiles } from '../../../sim/services/profiles.ts';
 
 const violationOf = (id: string, text = 'wrong', atNs = 0): Violation =>
   createViolation({ id }, verbatim(text), atNs);
@@ -14,11 +15,22 @@ const violationOf = (id: string, text = 'wrong', atNs = 0): Violation =>
 describe('a headline', () => {
   it("exists for each of etcd's invariants", () => {
     const ids = Object.values(invariantGuarantees).map(({ id }) => id);
-    expect(ids.filter((id) => headlineOf(violationOf(id)) === undefined)).toEqual([]);
+    expect(ids.filter((id) => headlineOf(violationOf(id), builtInProfiles) === undefined)).toEqual([]);
   });
 
   it("does not replace the message of the user's check", () => {
-    expect(headlineOf(violationOf('scenario/check'))).toBeUndefined();
+    expect(headlineOf(violationOf('scenario/check'), builtInProfiles)).toBeUndefined();
+  });
+
+  it("comes from the service's profile, unless its checker is generic", () => {
+    const ids = ['etcd/no-panic', 'postgres/recovers', 'zookeeper/lock-progress', 'raft/one-vote'];
+    const idsWith = (profiles: typeof builtInProfiles) =>
+      ids.filter((id) => headlineOf(violationOf(id), profiles) !== undefined);
+    expect([idsWith(builtInProfiles), idsWith([])]).toEqual([ids, ['raft/one-vote']]);
+  });
+
+  it('is absent for a property that is named like an inherited field', () => {
+    expect(headlineOf(violationOf('constructor'), builtInProfiles)).toBeUndefined();
   });
 
   it('calls a write lost only if an invariant has shown that before the stale read', () => {
@@ -28,7 +40,7 @@ describe('a headline', () => {
       fields: { key: 'k' },
     };
     const idWith = (atNs: number) =>
-      headlineOf(read, [read, violationOf('etcd/acknowledged-writes', '', atNs)])?.messageId;
+      headlineOf(read, builtInProfiles, [read, violationOf('etcd/acknowledged-writes', '', atNs)])?.messageId;
     expect([idWith(4), idWith(6)]).toEqual(['headline/lost-and-stale', 'headline/stale-read']);
   });
 });

@@ -61,7 +61,7 @@ describe('a violation', () => {
 
   it('has the headline of its subject, whatever its message', () => {
     const violation = createViolation({ id: 'a/b' }, about('doubleVote').msg('any/id', 'any text'), 0);
-    expect(headlineOf(violation)?.messageId).toBe('headline/two-votes');
+    expect(headlineOf(violation, [])?.messageId).toBe('headline/two-votes');
   });
 });
 

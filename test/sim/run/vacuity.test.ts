@@ -22,7 +22,7 @@ import { verdictOf } from '../../../sim/run/verdict/verdict.ts';
 function resultsOf(given: Scenario, seeds = 3): SwarmResult[] {
   const scenario = completeScenario(given, 'test.ts');
   return Array.from({ length: seeds }, (_, at) =>
-    resultOf(runScenario({ scenario, seed: String(at + 1) }), { wallMs: 0, endedMs: 0 }),
+    resultOf(runScenario({ scenario, seed: String(at + 1) }), { wallMs: 0, endedMs: 0 }, []),
   );
 }
 

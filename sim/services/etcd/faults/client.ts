@@ -41,6 +41,7 @@ function whyGone(
 const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: wholeNumber(0) })({
   does: 'makes a client read one watch response every `takeEveryMs` (0: immediately, the default)',
   disturbs: 'cluster',
+  kindLabel: msg('family/slow-client', 'slow client'),
   whyNotDrawn: needsBuiltInClients,
   hasEffect: (world, action) => world.client(action.client).takeEveryMs !== action.takeEveryMs,
   apply: (world, action) => world.client(action.client).takeEvery(action.takeEveryMs),
@@ -322,6 +323,7 @@ const hostile = etcdFault('hostile', {
 })({
   does: 'makes a client send a burst of fuzzed requests, mostly hostile (`sim/services/etcd/workload/any_request.ts`). Each request is generated from its number, so it is the same in every run. `asAdmin` includes administrative requests that can stop a cluster',
   disturbs: 'nothing',
+  kindLabel: msg('family/hostile', 'invalid request'),
   whyNotDrawn: testsEtcdItself,
   whyImpossible: whyGone,
   apply: (world, { client, first, count, asAdmin = false }, cause) =>
@@ -392,6 +394,7 @@ function numbersOf({
 const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() })({
   does: 'makes a client keep sending requests while it ignores all responses and watch streams',
   disturbs: 'cluster',
+  kindLabel: msg('family/deaf-client', 'client that stops reading'),
   whyNotDrawn: needsBuiltInClients,
   hasEffect: (world, action) => world.client(action.client).isDeaf !== action.deaf,
   apply: (world, action) => world.client(action.client).setDeaf(action.deaf),
@@ -426,6 +429,7 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
 const vanish = etcdFault('vanish', { client: aClient })({
   does: "kills a client's process during a call, so that it stops reading responses, renewing leases and serving watches. It applies only while a call is pending",
   disturbs: 'cluster',
+  kindLabel: msg('family/vanish', 'lost client'),
   whyNotDrawn: needsBuiltInClients,
   hasEffect: (world, action) => world.client(action.client).busy && !world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).vanish(),

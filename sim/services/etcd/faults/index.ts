@@ -4,6 +4,7 @@ import { type ClientFaultMethods, clientFaults } from './client.ts';
 import { type MemberFaultMethods, memberFaults } from './member.ts';
 import { type MessageFaultMethods, messageFaults } from './messages.ts';
 import { runbookFaults } from './runbook.ts';
+import { goTasksName } from '../../../runtimes/go_tasks.ts';
 
 /**
  * The methods that etcd's fault types add to the nemesis. Importing this type also loads the `KnownFaults`
@@ -21,4 +22,7 @@ declare module '../../../faults/schedule.ts' {
 }
 
 /** All faults that come with detcd, for tools that read a trace without its scenario. */
-export const builtInFaults = new FaultRegistry([{ kind: 'etcd', faults: etcdFaults }]);
+export const builtInFaults = new FaultRegistry([
+  { kind: 'etcd', faults: etcdFaults },
+  { kind: 'go', tasksName: goTasksName },
+]);

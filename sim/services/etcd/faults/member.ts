@@ -176,6 +176,7 @@ const admin = etcdFault('admin', {
 })({
   does: 'sends the member `via` a request to change the membership or transfer leadership',
   disturbs: 'nothing',
+  kindLabel: msg('family/admin', "operator's request"),
   whyNotDrawn: {
     addMember: needsEndpoints,
     addLearner: needsEndpoints,
@@ -217,6 +218,7 @@ const describeTimeout = (machine: string): StructuredMessage =>
 const electionTimeout = etcdFault('electionTimeout', { member: aMember })({
   does: "makes a member's election timer expire now, so that it campaigns. Members that hear from their leader ignore it",
   disturbs: 'cluster',
+  kindLabel: msg('family/election-timeout', 'forced timeout'),
   whyNotDrawn: testsEtcdItself,
   whyImpossible: (world, { member }) =>
     world.hasElectionTimer(member)
@@ -248,6 +250,7 @@ const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodM
   does: 'sends a member `count` no-op requests that go through the log. On an isolated leader, this creates a long unreplicated tail',
   // A flood reaches all members through the log.
   disturbs: 'cluster',
+  kindLabel: msg('family/flood', 'burst of requests'),
   whyNotDrawn: testsEtcdItself,
   whyImpossible: (world, { member }) => whyNotServing(world, member),
   apply: (world, action, cause) => world.flood(action.member, action.count, cause),

@@ -41,6 +41,7 @@ const repeat = etcdFault('repeat', {
 })({
   does: 'delivers the `last` messages of a type again, immediately. A link keeps eight of each type. Proposals and snapshots cannot be repeated',
   disturbs: 'cluster',
+  kindLabel: msg('family/repeat', 'duplicated messages'),
   whyNotDrawn: testsEtcdItself,
   apply(world, action) {
     const type = messageTypeNames.indexOf(action.type);
@@ -81,6 +82,7 @@ const forge = etcdFault('forge', {
 })({
   does: 'an attacker replays the `last` messages of a type to the member `reaches`, whole or truncated to `percent` of their bytes. The attacker cannot craft messages: as in etcd, members trust their peers and rely on TLS',
   disturbs: 'cluster',
+  kindLabel: msg('family/forge', 'forged message'),
   whyNotDrawn: testsEtcdItself,
   apply: (world, action) =>
     world.forge(action.from, action.to, messageTypeNames.indexOf(action.type), action),
@@ -178,6 +180,7 @@ const dropMessage = etcdFault(
 )({
   does: "drops one message in flight: the last one of this Raft `type` that `from` has sent to `to`, after skipping `skip` newer ones. Without `type`, it is a client's request or response",
   disturbs: 'cluster',
+  kindLabel: msg('family/drop-message', 'dropped message'),
   whyNotDrawn: testsEtcdItself,
   whyImpossible: whyNotInFlight,
   apply: (world, action) => world.messages.drop(action),
@@ -195,6 +198,7 @@ const dropMessage = etcdFault(
 const delayMessage = etcdFault('delayMessage', { ...choiceFields, byNs: wholeNumber(1, 60 * nsPerSecond) })({
   does: 'makes one message in flight arrive `byNs` later, so that others overtake it. It is chosen as for `dropMessage`',
   disturbs: 'cluster',
+  kindLabel: msg('family/delay-message', 'delayed message'),
   whyNotDrawn: testsEtcdItself,
   whyImpossible: whyNotInFlight,
   apply: (world, action) => world.messages.delay(action, action.byNs),

@@ -28,6 +28,7 @@ import { knownIssues } from './known_issues.ts';
 import { afterOmission, Subject } from './subject.ts';
 import { buildEtcd, findVersion } from './versions.ts';
 import { type ClusterFlags, type GivenFlag, noteUnapplied } from '../state/flags.ts';
+import { goTasksName } from '../../../runtimes/go_tasks.ts';
 
 /** The invariants that can be checked from outside the members. */
 const observable: readonly InvariantName[] = [
@@ -82,6 +83,7 @@ export function withUpstream<Given extends AnyService>(service: Given): Given {
   return {
     ...service,
     bugs: [...(service.bugs ?? []), ...issueIds],
+    tasksName: goTasksName,
     prepare({ etcd }) {
       const { initial, upgrades } = versionsOf(service.options, etcd);
       for (const each of [...initial, ...upgrades]) buildEtcd(each);

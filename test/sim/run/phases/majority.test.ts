@@ -7,6 +7,7 @@ import { runScenario } from '../../../../sim/run/run.ts';
 import { etcd } from '../../../../sim/services/etcd/service.ts';
 import type { RunInfo } from '../../../../sim/trace/run_info.ts';
 import { headlineOf } from '../../../../sim/trace/summary/headline.ts';
+import { builtInProfiles } from '../../../../sim/services/profiles.ts';
 
 const id = 'failover/majority-serves';
 
@@ -104,7 +105,7 @@ describe.each(['down', 'paused', 'partitioned', 'mute', 'deaf'] as const)('with 
       },
     ]);
     expect(faultSchedule.some(({ inRecovery }) => inRecovery)).toBe(true);
-    expect(verdict.violations.map((each) => headlineOf(each)?.message).join()).toMatch(
+    expect(verdict.violations.map((each) => headlineOf(each, builtInProfiles)?.message).join()).toMatch(
       /^A majority of store did not serve with store-\d /,
     );
   });
@@ -210,8 +211,12 @@ it("names the minority in the headline of etcd's step", () => {
     message: '',
     fields: { quorum: ['n1', 'n2'], minority: ['n3'] },
   };
-  expect(headlineOf({ id: 'etcd/progress', fields: { when } })?.fields).toMatchObject({ minority: ['n3'] });
-  expect(headlineOf({ id: 'etcd/progress', fields: {} })?.messageId).toBe('headline/progress');
+  expect(headlineOf({ id: 'etcd/progress', fields: { when } }, builtInProfiles)?.fields).toMatchObject({
+    minority: ['n3'],
+  });
+  expect(headlineOf({ id: 'etcd/progress', fields: {} }, builtInProfiles)?.messageId).toBe(
+    'headline/progress',
+  );
 });
 
 it('reports a scripted check that it leaves out', () => {

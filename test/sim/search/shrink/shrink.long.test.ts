@@ -84,7 +84,7 @@ describe('a failing run', () => {
     const replay = replayed(shrunk);
     expect(replay.info.digest).toBe(shrunk.file.info.digest);
     expect(replay.info.verdict.violations.map(violationKey)).toContainEqual(violationKey(shrunk.violation));
-    const steps = describeShrunkRun(shrunk.file, shrunk.after).join('\n');
+    const steps = describeShrunkRun(shrunk.file, shrunk.after, builtInFaults).join('\n');
     expect(steps).toMatch(/at \d\.\d{3} s {2}crash n\d/);
     expect(steps).toMatch(/at \d\.\d{3} s {2}c\d: (put|compareAndSwap|delete) key\d/);
   });

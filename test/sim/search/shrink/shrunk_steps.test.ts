@@ -7,6 +7,7 @@ import { runScenario } from '../../../../sim/run/run.ts';
 import type { EtcdScenario } from '../../../../sim/services/etcd/service.ts';
 import { caseOf } from '../../../../sim/search/replays.ts';
 import { describeShrunkRun, workloadCalls } from '../../../../sim/search/shrink/shrunk_steps.ts';
+import { builtInFaults } from '../../../../sim/services/etcd/faults/index.ts';
 
 const readers = findScenario('slow-readers') as EtcdScenario;
 
@@ -14,7 +15,7 @@ function left(durationMs: number): { readonly lines: readonly string[]; readonly
   const request = { scenario: readers, seed: '1', members: 1, clients: 5, durationMs, faultSchedule: [] };
   const file = runScenario({ ...request, knobs: { earlyStart: 1 } });
   return {
-    lines: describeShrunkRun(file, { ...caseOf(file.info), knobs: {} }),
+    lines: describeShrunkRun(file, { ...caseOf(file.info), knobs: {} }, builtInFaults),
     calls: workloadCalls(file).length,
   };
 }
@@ -41,7 +42,9 @@ describe('the healing of all faults', () => {
   function healingSteps(given: Scenario, faultSchedule: ScheduledFault[]): string[] {
     const file = runScenario({ scenario: completeScenario(given, 'a.ts'), seed: '1', faultSchedule });
     expect(file.info.verdict.violations).toHaveLength(1);
-    return describeShrunkRun(file, caseOf(file.info)).filter((line) => line.includes('healed'));
+    return describeShrunkRun(file, caseOf(file.info), builtInFaults).filter((line) =>
+      line.includes('healed'),
+    );
   }
 
   it('is a step if a fault was still active, and the violation came later', () => {

@@ -16,6 +16,7 @@ import {
   type Violation,
 } from '../../../../sim/trace/violation.ts';
 import { verdictOf } from '../../../../sim/run/verdict/verdict.ts';
+import { builtInProfiles } from '../../../../sim/services/profiles.ts';
 
 describe('violationKey', () => {
   const lost = (index: number): Violation =>
@@ -161,7 +162,7 @@ describe('a tally', () => {
 });
 
 describe('a cause', () => {
-  const builtIn = new Set(['a', 'b', 'c']);
+  const builtIn = { scenarios: new Set(['a', 'b', 'c']), profiles: builtInProfiles };
   const onEtcd = { checked: ['etcd/no-panic'] };
   function failure(scenario: string, changed: Partial<Violation> = {}, run: Partial<SwarmResult> = onEtcd) {
     const violation = {

@@ -243,7 +243,9 @@ describe('a call in the fault schedule', () => {
       { durationMs: 2000 },
     );
     const file = runScenario({ scenario, seed: '1' });
-    expect(describeShrunkRun(file, caseOf(file.info)).filter((line) => line.includes('calls:'))).toEqual([
+    expect(
+      describeShrunkRun(file, caseOf(file.info), builtInFaults).filter((line) => line.includes('calls:')),
+    ).toEqual([
       expect.stringMatching(/c1 calls: grant lease 1 of 5 s and keep it alive$/),
       expect.stringMatching(/c2 calls: get every key at n2, serializable$/),
     ]);

@@ -17,7 +17,7 @@ it.for([
     file: './',
     name: at === 0 ? '' : `Test${at}`,
     cpuMs: ms,
-    hasGoroutines: false,
+    isConcurrent: false,
   }));
   expect(findExpensiveTests(work).map(({ period }) => period)).toEqual(periods);
 });

@@ -1,8 +1,8 @@
 /** `detcd show` on a run of upstream etcd. */
 import { describe, expect, it } from 'vitest';
-import type { Goroutine } from '../../../../../sim/trace/queries/question.ts';
 import { testEtcdQueries } from '../../../../cli/ask/etcd_queries.ts';
 import { hasGo } from '../../../runtimes/go/support.ts';
+import type { Goroutine } from '../../../../../sim/runtimes/go_tasks.ts';
 
 describe.skipIf(!hasGo)('upstream etcd', () => {
   const { answer } = testEtcdQueries('--etcd', '3.6');

@@ -5,8 +5,8 @@
  *
  * The client's first messages have no type. The length is signed, which limits a message to 2 GiB.
  */
-import { fromBytes } from '../../core/base/bytes.ts';
-import { Decoder, readBigEndian } from './decoder.ts';
+import { fromBytes } from '../../../core/base/bytes.ts';
+import { Decoder, readBigEndian } from '../../protocols/decoder.ts';
 
 /** A message, from the offset `start` up to `end`. */
 export interface PostgresFrame {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { formatGoAddress, parseGoAddress } from '../../../sim/base/go_address.ts';
+import { formatGoAddress, parseGoAddress } from '../../../../sim/runtimes/go/address.ts';
 
 it('keeps the flags of go test in an address', () => {
   const parts = { pattern: './a b/...', goArgs: ['-run', 'Test/x -- %20', '-args', ''] };
