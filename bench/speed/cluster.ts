@@ -2,14 +2,12 @@
  * `npm run bench -- cluster`: runs `paused-leader` in detcd (cluster_simulated.ts), and then its load and its
  * first seed's pauses on a real etcd cluster on loopback.
  */
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { cpus, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpus } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { Client, credentials } from '@grpc/grpc-js';
+import { Client, credentials, status } from '@grpc/grpc-js';
 import { type ClientRequest, rpcs, type SuccessResponse } from '../../core/api/rpcs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { methodOf } from '../../core/serve/endpoints/grpc_server.ts';
@@ -17,38 +15,24 @@ import { pickWeighted } from '../../scenarios/workloads/traffic.ts';
 import { textRequests, toTextResult } from '../../sim/services/etcd/clients/call_history.ts';
 import { clientTimeoutMs } from '../../sim/services/etcd/state/limits.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { EtcdProcess, hasEtcd } from '../../test/support/etcd_process.ts';
-import { freePort } from '../../test/support/free_port.ts';
+import { type Cluster, type ClusterMember, withCluster } from '../../test/core/serve/cluster.ts';
 import type { RunFigures, Simulated } from './cluster_simulated.ts';
+import { nativeEtcd, nativeVersion } from './native_etcd.ts';
 
 const usage = `usage: npm run bench -- cluster [--seconds N] [--seeds N]
 
-Runs paused-leader in detcd, and the same load and pauses on five members of a real etcd 3.4 (Debian: etcd-server).
+Runs paused-leader in detcd, and the same load and pauses on five members of a real etcd ${nativeVersion}, which Go builds.
 
   --seconds N   the duration of the load (default 30)
-  --seeds N     the seeds that detcd runs. The first is cold, and the last third is warm (default 24)`;
+  --seeds N     the seeds that detcd runs. The first is cold, and the last third is warm (default 24)
+  NATIVE_ETCD   in the environment: an executable of that release, which saves the build`;
 
-async function startCluster(size: number, folder: string): Promise<EtcdProcess[]> {
-  const peers: string[] = [];
-  while (peers.length < size) peers.push(`http://127.0.0.1:${await freePort()}`);
-  const cluster = peers.map((url, at) => `n${at}=${url}`).join(',');
-  return Promise.all(
-    peers.map((url, at) =>
-      EtcdProcess.start({
-        directory: join(folder, `n${at}`),
-        args: [
-          `--name=n${at}`,
-          `--listen-peer-urls=${url}`,
-          `--initial-advertise-peer-urls=${url}`,
-          `--initial-cluster=${cluster}`,
-        ],
-      }),
-    ),
-  );
-}
-
-/** Resolves to the response, or to null after an error or a timeout. */
-function send(connection: Client, request: ClientRequest): Promise<SuccessResponse | null> {
+/** Resolves to the response, or to the status of an error or a timeout. */
+function send(
+  connection: Client,
+  request: ClientRequest,
+  deadline: number,
+): Promise<SuccessResponse | status> {
   const { kind } = request;
   const { path, requestSerialize, responseDeserialize } = methodOf(rpcs[kind as 'range'], 'unary');
   return new Promise((resolve) =>
@@ -57,15 +41,15 @@ function send(connection: Client, request: ClientRequest): Promise<SuccessRespon
       requestSerialize,
       responseDeserialize,
       Reflect.get(request, kind),
-      { deadline: Date.now() + clientTimeoutMs },
-      (error, response) => resolve(error ? null : ({ kind, [kind]: response } as SuccessResponse)),
+      { deadline },
+      (error, response) => resolve(error ? error.code : ({ kind, [kind]: response } as SuccessResponse)),
     ),
   );
 }
 
 /**
- * The workload `registers` in real time. Like a simulated client, it stays with one member until a request
- * fails. Resolves to the number of operations that succeeded.
+ * The workload `registers` in real time. Like a simulated client, it takes the members in rotation, and
+ * retries only a read that was unavailable. Resolves to the number of operations that succeeded.
  */
 async function runClient(number: number, connections: readonly Client[], { mix }: Simulated, endMs: number) {
   const random = new RandomStream(`client/${number}`);
@@ -80,11 +64,11 @@ async function runClient(number: number, connections: readonly Client[], { mix }
       operation === 'compareAndSwap'
         ? textRequests.compareAndSwap(key, seen.get(key) ?? null, value)
         : textRequests[operation](key, value);
-    const response = await send(connections[endpoint % connections.length] as Client, request);
-    if (response === null) {
-      endpoint++;
-      continue;
-    }
+    const deadline = Date.now() + clientTimeoutMs;
+    let response: SuccessResponse | status;
+    do response = await send(connections[endpoint++ % connections.length] as Client, request, deadline);
+    while (response === status.UNAVAILABLE && operation === 'get');
+    if (typeof response === 'number') continue;
     succeeded++;
     const result = toTextResult(response).value;
     const hasWritten = operation === 'put' || (operation === 'compareAndSwap' && result === true);
@@ -93,48 +77,36 @@ async function runClient(number: number, connections: readonly Client[], { mix }
   return succeeded;
 }
 
-async function findLeader(members: readonly EtcdProcess[]): Promise<EtcdProcess> {
-  for (;;) {
-    for (const member of members) {
-      const { header, leader } = await member.call('maintenance/status', {});
-      if (Reflect.get(header as object, 'member_id') === leader) return member;
-    }
-    await sleep(50);
-  }
-}
-
 /** Pauses the leader and resumes it at the times of the schedule. Resolves to the number of pauses. */
-async function runNemesis(members: readonly EtcdProcess[], { faultSchedule }: Simulated, startMs: number) {
-  let paused: EtcdProcess | undefined;
+async function runNemesis(cluster: Cluster, { faultSchedule }: Simulated, startMs: number) {
+  let paused: ClusterMember | undefined;
   let pauses = 0;
   for (const { kind, atNs } of faultSchedule) {
     await sleep(Math.max(0, startMs + atNs / nsPerMs - performance.now()));
     if (kind === 'resume') paused?.signal('SIGCONT');
     if (kind !== 'pause') continue;
-    paused = await findLeader(members);
+    paused = await cluster.leader();
     paused.signal('SIGSTOP');
     pauses++;
   }
   return pauses;
 }
 
-async function cpuSecondsOf(member: EtcdProcess): Promise<number> {
-  const { body } = await member.request('GET', '/metrics');
+async function cpuSecondsOf({ url }: ClusterMember): Promise<number> {
+  const body = await (await fetch(`${url}/metrics`)).text();
   return Number(/^process_cpu_seconds_total (.*)/m.exec(body)?.[1]);
 }
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 
 /** Measures from the start of the members to the end of the load. `cpuSeconds` is the members' alone. */
-async function runReal(simulated: Simulated, durationMs: number) {
-  const folder = mkdtempSync(join(tmpdir(), 'detcd-bench-'));
-  const spawnedMs = performance.now();
-  const members = await startCluster(simulated.members, folder);
+async function runReal(cluster: Cluster, simulated: Simulated, durationMs: number, spawnedMs: number) {
+  const { members } = cluster;
   const connections = members.map(({ url }) => new Client(new URL(url).host, credentials.createInsecure()));
   try {
     const [startMs, cpuBefore] = [performance.now(), process.cpuUsage()];
     const [pauses, ...operations] = await Promise.all([
-      runNemesis(members, simulated, startMs),
+      runNemesis(cluster, simulated, startMs),
       ...Array.from({ length: simulated.clients }, (_, number) =>
         runClient(number, connections, simulated, startMs + durationMs),
       ),
@@ -147,8 +119,6 @@ async function runReal(simulated: Simulated, durationMs: number) {
     return { wallSeconds, cpuSeconds, clientCpuSeconds, operations: sum(operations), pauses };
   } finally {
     for (const connection of connections) connection.close();
-    await Promise.all(members.map((member) => member.end('SIGKILL')));
-    rmSync(folder, { recursive: true });
   }
 }
 
@@ -184,8 +154,11 @@ async function main(): Promise<number> {
     process.stderr.write(`--${name}: expected a whole number of 3 or more, got "${values[name]}".\n`);
     return 2;
   }
-  // `hasEtcd` has reported the skip.
-  if (!hasEtcd) return 0;
+  if (process.env['NATIVE_ETCD'] === undefined && spawnSync('go', ['version']).status !== 0) {
+    print('skipped: the real etcd needs Go.\n');
+    return 0;
+  }
+  const etcdPath = nativeEtcd();
   const [durationMs, seedCount] = [Number(values.seconds) * 1000, Number(values.seeds)];
   print(`paused-leader for ${values.seconds} s, Node ${process.versions.node}, ${cpus().length} cores\n`);
   const script = fileURLToPath(new URL('cluster_simulated.ts', import.meta.url));
@@ -194,10 +167,15 @@ async function main(): Promise<number> {
   // The first process after a build also writes the code cache.
   simulate(1);
   const simulated = simulate(seedCount);
-  const real = await runReal(simulated, durationMs);
+  const spawnedMs = performance.now();
+  const real = await withCluster(
+    Array.from({ length: simulated.members }, () => 'etcd'),
+    { etcdPath },
+    (cluster) => runReal(cluster, simulated, durationMs, spawnedMs),
+  );
   const warm = simulated.seeds.slice(-Math.floor(seedCount / 3));
   const rows: [string, RunFigures][] = [
-    ['real etcd, members only', real],
+    [`etcd ${nativeVersion}, members only`, real],
     ['detcd, cold (seed 1)', meanOf(simulated.seeds.slice(0, 1))],
     [`detcd, warm (seeds ${seedCount - warm.length + 1}-${seedCount})`, meanOf(warm)],
   ];

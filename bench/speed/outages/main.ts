@@ -1,12 +1,11 @@
 /** `npm run bench -- outages`: the same faults on native etcd, and on both etcds of the simulator. */
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { packageRoot } from '../../../core/host/package_root.ts';
 import { type MetricRow, tabulateMetrics } from '../../../sim/trace/summary/comparison.ts';
+import { nativeEtcd, nativeVersion as version } from '../native_etcd.ts';
 import {
   type Experiment,
   experiments,
@@ -16,8 +15,6 @@ import {
   type Trial,
 } from './experiments.ts';
 import type { Programs } from './native.ts';
-
-const version = 'v3.6.18';
 
 /** A row of the table. */
 type Row = Experiment | StreamExperiment;
@@ -42,21 +39,6 @@ const pathOf = (path: string): string => fileURLToPath(new URL(path, packageRoot
 function buildClient(): string {
   const path = pathOf('dist/native-etcd/client');
   execFileSync('go', ['build', '-o', path, '.'], { cwd: pathOf('bench/speed/outages/client') });
-  return path;
-}
-
-/** Builds the release without the simulator, and returns the path of the executable. */
-function buildNative(): string {
-  const cwd = pathOf(`dist/native-etcd/${version}`);
-  const path = join(cwd, 'etcd');
-  if (existsSync(path)) return path;
-  const server = 'go.etcd.io/etcd/server/v3';
-  const options = { cwd, env: { ...process.env, CGO_ENABLED: '0' } };
-  mkdirSync(cwd, { recursive: true });
-  // `go install` refuses a module that has `replace` directives, as etcd's does.
-  writeFileSync(join(cwd, 'go.mod'), 'module native\n');
-  execFileSync('go', ['get', `${server}@${version}`], options);
-  execFileSync('go', ['build', '-o', 'etcd', server], options);
   return path;
 }
 
@@ -155,13 +137,7 @@ async function main(): Promise<number> {
     );
     return 2;
   }
-  const programs = { etcd: process.env['NATIVE_ETCD'] ?? buildNative(), client: buildClient() };
-  if (!execFileSync(programs.etcd, ['--version'], { encoding: 'utf8' }).includes(`: ${version.slice(1)}\n`)) {
-    process.stderr.write(
-      `NATIVE_ETCD: expected etcd ${version}, but "${programs.etcd}" is another release.\n`,
-    );
-    return 2;
-  }
+  const programs = { etcd: nativeEtcd(), client: buildClient() };
   const natives = runNatively(rows, trials, programs);
   const simulated = await simulate(rows, trials);
   print(`etcd and clientv3 ${version}, ${trials} trials each; time: the median, in ms (95% interval)`);
