@@ -13,14 +13,14 @@
  * An exported script may also wait for longer than the fault phase lasts. If no move gets it to its end, as
  * when the machine has too little I/O left, it runs once more without the waits that have not matched.
  */
-import { UsageError } from '../../base/input.ts';
 import { baseSeedOf } from '../../base/seed.ts';
 import type { BoundaryFilter, Nemesis } from '../../faults/nemesis.ts';
 import { type Anchor, hasKindAndText, repeatedTimeoutMs, stemOf, targetsPeer } from '../../faults/steps.ts';
 import { wholeScriptKey } from '../../run/activity/script_progress.ts';
-import { openRun, type Run, type RunRequest } from '../../run/run.ts';
+import { openRun, type Run, type RunRequest, runScenario } from '../../run/run.ts';
 import { originOf } from '../../run/scenario/origin.ts';
 import type { CompleteScenario } from '../../run/scenario/scenario.ts';
+import type { RunFile } from '../../trace/codec.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import type { Boundary } from '../../world/boundaries.ts';
 import type { Script } from '../../world/script.ts';
@@ -52,6 +52,8 @@ interface Wait {
   /** The names of the machines that it has watched. */
   readonly machines: Set<string>;
   hasMatched: boolean;
+  /** The other boundaries at which it has matched, in runs that did not throw. */
+  readonly tried: Set<Candidate>;
 }
 
 /** A wait counts as gone if it matches in none of this many seeds. */
@@ -81,12 +83,12 @@ class MovedScript {
   private readonly waits = new Map<string, Wait>();
   /** The boundaries that the waits have in the current run. */
   private choices = new Map<Wait, Candidate | undefined>();
+  /** The `choices` that have matched in the current run. */
+  private readonly matchedChoices = new Map<Wait, Candidate>();
   private round = 0;
   /** Whether a run has got to the script's end. */
   private hasFinished = false;
   private skipsWaits = false;
-  /** The other boundaries at which each wait has matched. */
-  private readonly tried = new Map<Wait, Set<string>>();
 
   constructor(base: RunRequest, evidence: WaitEvidence) {
     this.base = base;
@@ -108,7 +110,7 @@ class MovedScript {
       if (move === undefined) break;
       this.choices = new Map(gone.map((wait, index) => [wait, move.choices[index]]));
       this.round = move.round;
-      failing = this.play(isFailure);
+      failing = this.runMoved(isFailure);
       runs++;
       // The script may now get to a further wait that is gone.
       const further = this.findGone().filter((wait) => !gone.includes(wait));
@@ -117,9 +119,9 @@ class MovedScript {
       moves = movesOf(gone.map((wait) => this.candidatesFor(wait)));
     }
     this.skipsWaits = failing === undefined && this.evidence.isExported && !this.hasFinished;
-    if (this.skipsWaits) failing = this.play(isFailure);
-    const [tried, total] = [this.tried.get(first)?.size ?? 0, this.candidatesFor(first).length];
-    const search = { trigger: anchorOfWait(first), tried, total };
+    if (this.skipsWaits) failing = this.runMoved(isFailure);
+    const total = this.candidatesFor(first).length;
+    const search = { trigger: anchorOfWait(first), tried: first.tried.size, total };
     return { ...(failing && { failing }), runs, hasSkippedWaits: this.skipsWaits, search };
   }
 
@@ -144,19 +146,35 @@ class MovedScript {
     return run;
   }
 
-  /** Makes one run, and returns its request if it has failed. */
-  private play(isFailure: (info: RunInfo) => boolean): RunRequest | undefined {
+  /**
+   * Runs the script with the current `choices`. If the run fails, returns a request that injects the same
+   * faults without the script, for the caller to repeat and report.
+   */
+  private runMoved(isFailure: (info: RunInfo) => boolean): RunRequest | undefined {
+    this.matchedChoices.clear();
     const run = this.open(this.base.seed);
-    try {
-      const file = run.close();
-      this.budget.charge(file);
-      this.hasFinished ||= file.info.activity?.ended?.includes(wholeScriptKey) === true;
-      if (!isFailure(file.info)) return undefined;
-    } catch (error) {
-      // The script's fault may be impossible at this boundary. The caller repeats any other error.
-      if (error instanceof UsageError) return undefined;
+    const withoutScript = (): RunRequest => ({ ...this.base, faultSchedule: run.faultSchedule });
+    const file = this.chargeRun(() => run.close());
+    if (file === undefined) {
+      // A script may throw at a boundary that it was not written for, as when its fault is impossible there.
+      // That shows no bug in the program, so an error counts only if the faults alone cause one too.
+      const throwsAgain = this.chargeRun(() => runScenario(withoutScript())) === undefined;
+      return throwsAgain ? withoutScript() : undefined;
     }
-    return { ...this.base, faultSchedule: run.faultSchedule };
+    for (const [wait, choice] of this.matchedChoices) wait.tried.add(choice);
+    this.hasFinished ||= file.info.activity?.ended?.includes(wholeScriptKey) === true;
+    return isFailure(file.info) ? withoutScript() : undefined;
+  }
+
+  /** Finishes a run and charges it to the budget. Returns undefined if the run throws. */
+  private chargeRun(finish: () => RunFile): RunFile | undefined {
+    try {
+      const file = finish();
+      this.budget.charge(file);
+      return file;
+    } catch {
+      return undefined;
+    }
   }
 
   private candidatesFor(wait: Wait) {
@@ -212,7 +230,12 @@ class MovedScript {
       String(filter.text),
       String(filter.where),
     ]);
-    const wait = this.waits.get(key) ?? { filter, machines: new Set<string>(), hasMatched: false };
+    const wait: Wait = this.waits.get(key) ?? {
+      filter,
+      machines: new Set(),
+      hasMatched: false,
+      tried: new Set(),
+    };
     this.waits.set(key, wait);
     // detcd writes each wait with a timeout, so one without is the user's and must match.
     if (this.skipsWaits && !wait.hasMatched && timeoutMs < Infinity) return yield* until(filter, 0);
@@ -236,8 +259,7 @@ class MovedScript {
         hasKindAndText(anchor, each) && each.target.startsWith(anchor.target ?? '') && --left === 0,
     };
     const boundary = yield* until(moved, timeoutMs);
-    if (boundary !== null)
-      this.tried.set(wait, (this.tried.get(wait) ?? new Set<string>()).add(JSON.stringify(anchor)));
+    if (boundary !== null) this.matchedChoices.set(wait, choice);
     return boundary;
   }
 }

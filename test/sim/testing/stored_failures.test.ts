@@ -1,10 +1,11 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { constant } from 'fast-check';
+import { constant, constantFrom } from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
-import { callback, none, type Scenario } from '../../../sim/api/library.ts';
+import { callback, type Client, none, type Scenario } from '../../../sim/api/library.ts';
+import { UsageError } from '../../../sim/base/input.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { replayFailure, type StoredFailure } from '../../../sim/search/stored/neighbourhood.ts';
 import { failuresPathOf, readFailures, updateFailures } from '../../../sim/testing/failures_file.ts';
@@ -438,9 +439,12 @@ it("reads a property's former id as its current one", () => {
 });
 
 describe('after the trigger is gone', () => {
-  /** Each version but `fixed` is inconsistent at one of its boundaries. Only `old` logs "charged". */
+  /**
+   * Each version but `fixed` is inconsistent between its two writes. `old` logs "charged" between them,
+   * `reordered` after them, and the others never.
+   */
   function ledger(
-    version: 'old' | 'edited' | 'fixed',
+    version: 'old' | 'reordered' | 'edited' | 'fixed',
     nemesis: Scenario['nemesis'] = { faults: ['kill'] },
   ): Scenario {
     const app = callback(
@@ -452,6 +456,7 @@ describe('after the trigger is gone', () => {
           disk.write('begun', String(++count));
           if (version === 'old') log('charged');
           disk.write('ended', String(count));
+          if (version === 'reordered') log('charged');
           after(130, charge);
         };
         after(200, charge);
@@ -471,7 +476,7 @@ describe('after the trigger is gone', () => {
       { atNs: 270e6, kind: 'restart', member: 1 },
     ],
   };
-  const waitingFor = (...texts: string[]): Scenario['nemesis'] =>
+  const waitingFor = (...texts: string[]): NonNullable<Scenario['nemesis']> =>
     function* (nemesis) {
       yield* nemesis.untilLog(texts[0] ?? '');
       nemesis.kill('app');
@@ -507,6 +512,64 @@ describe('after the trigger is gone', () => {
       expect(output).not.toMatch(/exercised|warning/);
     },
   );
+
+  it('an entry still fails a program whose trigger has moved away from the bug', { tags: 'slow' }, () => {
+    const base = { scenario: completeScenario(ledger('reordered'), testPath()), seed: '1' };
+    const isFailure = ({ verdict }: RunInfo): boolean => verdict.violations.length > 0;
+    expect(replayFailure(base, steps, { isFailure })).toMatchObject({ runs: 9, exercisedRuns: 9 });
+    const { failing } = replayFailure(base, steps, { isFailure, searches: true });
+    expect(failing?.faultSchedule?.[0]).toMatchObject({ kind: 'kill', trigger: { target: 'begun' } });
+  });
+
+  describe('an error in a run with a moved wait', { tags: 'slow' }, () => {
+    const runExported = (given: Scenario) =>
+      runSimTest(loader, 'billing, with the faults of seed 1', { jobs: 1, seeds: 1 }, given, testPath());
+    /** Makes fast-check throw at a log line, which is the first boundary that the search tries. */
+    const rejectingLogs: Scenario['nemesis'] = function* (nemesis) {
+      const boundary = yield* nemesis.untilBoundary({ machine: 'app', kind: 'log', text: 'charged' }, 1000);
+      if (boundary === null) return;
+      // A library's error is not converted to a UsageError, unlike one that the script throws itself.
+      if (boundary.kind === 'log') constantFrom();
+      yield* nemesis.bounce('app', 50);
+    };
+
+    it("does not end the search if it is the script's", async () => {
+      await expect(runExported(ledger('edited', rejectingLogs))).rejects.toThrow('at another I/O boundary');
+    });
+
+    it('does not count as a try of that boundary', async () => {
+      const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+      await runExported(ledger('fixed', rejectingLogs));
+      const output = write.mock.calls.join('').replaceAll(/\s+/g, ' ');
+      const [, tried, total] = /tried at (\d) of app's (\d) I\/O/.exec(output) ?? [];
+      expect(Number(total) - Number(tried)).toBe(1);
+    });
+
+    it('is reported if the faults alone cause it', async () => {
+      const app = callback(
+        ({ disk, log, after }) => {
+          const hasRestarted = disk.readText('started') !== null;
+          disk.write('started', 'yes');
+          after(200, () => log('tick'));
+          return { onRequest: (_, respond) => respond(hasRestarted) };
+        },
+        { count: 1 },
+      );
+      const given: Scenario = {
+        durationMs: 1000,
+        recoveryMs: 100,
+        machines: { app },
+        clients: 1,
+        *workload(client: Client) {
+          yield* client.sleep(600);
+          const response = yield* client.request(1, 'hasRestarted');
+          if (JSON.stringify(response).includes('true')) throw new UsageError('the workload broke');
+        },
+        nemesis: waitingFor('charged'),
+      };
+      await expect(runExported(given)).rejects.toThrow('the workload broke');
+    });
+  });
 
   it("a script's wait is moved if a stored failure has it", { tags: 'slow' }, async () => {
     store(steps);
