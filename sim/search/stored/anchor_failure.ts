@@ -1,7 +1,7 @@
 /**
- * Turns a failing run into a stored failure: a seed, and steps that wait for events and inject faults. A test
- * later replays the steps with other seeds too, where a workload of three operations would rarely meet the
- * bug. So the steps come from the shrinker's smallest case that still has the whole workload and all
+ * Converts a failing run to a stored failure: a seed, and steps that wait for events and inject faults. A
+ * test later replays the steps with other seeds too, where a workload of three operations would rarely meet
+ * the bug. So the steps come from the shrinker's smallest case that still has the whole workload and all
  * machines.
  *
  * A run's case is the part of its input that shrinking edits: its sizes, faults, knobs and operations.

@@ -1,5 +1,5 @@
 /**
- * Turns a fault schedule into fault steps, by replaying it and noting what happened just before each fault:
+ * Converts a fault schedule to fault steps, by replaying it and noting what happened just before each fault:
  *
  *     schedule   at 7.412803 s pause machine 3
  *     run        ... worker-2 logs "charged" at 7.4101 s, and sends to db at 7.4105 s

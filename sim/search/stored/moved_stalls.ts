@@ -10,7 +10,7 @@ import type { RunInfo } from '../../trace/run_info.ts';
 import { endsWithLine, type PreemptionSettings } from '../../world/preemption.ts';
 import { SearchBudget } from './search_budget.ts';
 
-/** The longest `preempt` fault of the default nemesis, and the longest stall of Go tests. */
+/** The longest `preempt` fault of the default nemesis, and the longest stall in a test suite. */
 const widenedForNs = 5 * nsPerSecond;
 const testStallNsMax = 150 * nsPerMs;
 

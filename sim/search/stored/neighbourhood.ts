@@ -295,7 +295,7 @@ class Replay {
   private play({ steps, variation }: Attempt): RunRequest | undefined {
     const { base, stored, options, coverage } = this;
     const seed = seedOf(stored, variation);
-    // The empty schedule turns the scenario's nemesis off. The player injects the faults instead.
+    // The empty schedule disables the scenario's nemesis. The player injects the faults instead.
     const request = { ...base, seed, knobs: stored.knobs ?? {}, faultSchedule: [] };
     const run = openRun(request);
     const { lanes } = run.world;

@@ -88,7 +88,7 @@ function distanceBetween(one: Anchor, other: Anchor): number {
 
 /**
  * Yields the moves for the missing anchors that have these candidates. Each candidate of the first anchor
- * gets all rounds. The other anchors have their best candidate in the first round, and then take turns.
+ * gets all rounds. The other anchors have their best candidate in the first round, and then rotate.
  */
 export function* movesOf(candidates: readonly (readonly Candidate[])[]): Generator<Move, void> {
   const [ofFirst = []] = candidates;
@@ -96,8 +96,8 @@ export function* movesOf(candidates: readonly (readonly Candidate[])[]): Generat
     for (let round = 0; round < rounds; round++) {
       const position = rank - round * candidatesPerRound;
       if (ofFirst[position] === undefined) continue;
-      const turnOfOthers = round === 0 ? 0 : position + round - 1;
-      const choices = candidates.map((own, index) => own[index === 0 ? position : turnOfOthers % own.length]);
+      const otherPosition = round === 0 ? 0 : position + round - 1;
+      const choices = candidates.map((own, at) => own[at === 0 ? position : otherPosition % own.length]);
       yield { round, choices };
     }
 }
