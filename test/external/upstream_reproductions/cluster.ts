@@ -78,6 +78,15 @@ export async function call(
   throw new Error(`n${member} does not respond to ${path}`);
 }
 
+/** Waits until a member of a cluster of `size` takes itself for the leader, and returns its number. */
+export async function findLeader(size: number): Promise<number> {
+  for (; ; await sleep(50))
+    for (let member = 1; member <= size; member++) {
+      const { header, leader } = await call(member, 'maintenance/status', {});
+      if ((header as { member_id: string }).member_id === leader) return member;
+    }
+}
+
 /**
  * Runs a script in a temporary directory. It returns whether the bug has shown. The exit code is 1 if it has,
  * 0 if it has not, and 2 on errors.

@@ -61,6 +61,14 @@ export const supersededSnapshot: Matcher = (violation, { evidence }) => {
   return later !== undefined && removal !== undefined && later.ns <= removal.ns;
 };
 
+/** The auth store read from a backend while a snapshot was replacing it. */
+export const readOfOldBackend: Matcher = (violation, { evidence }) => {
+  const member = panicked(violation, /nil pointer dereference, at \S+bbolt\.\(\*Tx\)\.Bucket/, evidence);
+  if (member?.panicStack.some((call) => call.includes('auth.(*authStore)')) !== true) return false;
+  const ended = Math.min(member.logged('closedBackend').length, member.logged('restoredAuth').length);
+  return member.logged('closesBackend').length > ended;
+};
+
 /** A power loss brought back a segment that the member had removed, but not the next one. */
 export const partlyUndonePurge: Matcher = (violation, { evidence }) => {
   const member = panicked(violation, /crc mismatch/, evidence);

@@ -16,6 +16,9 @@ const messages = {
   removedFile: ['found orphaned .snap.db file; deleting', 'purged'],
   lacksFile: ['failed to find [SNAPSHOT-INDEX].snap.db'],
   restoredStore: ['kvstore restored'],
+  closesBackend: ['closing old backend file'],
+  closedBackend: ['closed old backend file'],
+  restoredAuth: ['restored auth store'],
   failedRevoke: ['failed to revoke lease'],
   failedDowngradeQuery: ['failed to get downgrade enabled status'],
   repeatedRead: [
@@ -58,6 +61,8 @@ export class ProcessEvidence {
   /** The index of the last snapshot that it has loaded from its WAL or recorded there, or 0. */
   snapshotIndex = 0;
   endNs = Infinity;
+  /** The calls of the goroutine whose panic ended it, innermost first. */
+  panicStack: readonly string[] = [];
   /** The periods in which it was the leader. */
   readonly led: { readonly fromNs: number; toNs: number }[] = [];
   /** The times at which it began to transfer its leadership. */

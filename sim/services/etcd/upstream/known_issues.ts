@@ -56,6 +56,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.supersededSnapshot,
   },
   {
+    id: 'etcd-closed-backend',
+    title: 'A member panics if it checks for the root role while it installs a snapshot',
+    releases: everywhere,
+    matches: causes.readOfOldBackend,
+  },
+  {
     id: 'etcd-purge-gap',
     title: 'A member cannot start if a power loss undoes only a part of a purge of its WAL',
     releases: everywhere,

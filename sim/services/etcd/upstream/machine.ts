@@ -160,6 +160,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const { faultsEndNs } = clusterState.world;
     const isLate = latest.evidence.startNs < faultsEndNs && clusterState.scheduler.nowNs >= faultsEndNs;
     if (isDamaged) return isLate ? restartSoon() : undefined;
+    latest.evidence.panicStack = crash?.stack ?? [];
     const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
     // etcd gives up after most errors of its storage, on purpose.
     if (failure.includes(injectedError(''))) {

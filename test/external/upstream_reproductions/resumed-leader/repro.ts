@@ -7,17 +7,9 @@
  * forwards the revocations to the new leader. This is a race, so the script pauses up to 20 leaders.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { call, main, print, start } from '../cluster.ts';
+import { call, findLeader, main, print, start } from '../cluster.ts';
 
-const [numbers, ttlSeconds] = [[1, 2, 3], 4];
-
-async function findLeader(): Promise<number> {
-  for (; ; await sleep(50))
-    for (const member of numbers) {
-      const { header, leader } = await call(member, 'maintenance/status', {});
-      if ((header as { member_id: string }).member_id === leader) return member;
-    }
-}
+const ttlSeconds = 4;
 
 /** Returns whether the lease still exists. */
 async function renew(member: number, ID: unknown): Promise<boolean> {
@@ -27,9 +19,9 @@ async function renew(member: number, ID: unknown): Promise<boolean> {
 
 await main('a former leader revoked a lease that had just been renewed', async (directory) => {
   await using stack = new AsyncDisposableStack();
-  const members = numbers.map((member) => stack.use(start(member, 3, directory)));
+  const members = [1, 2, 3].map((member) => stack.use(start(member, 3, directory)));
   for (let pauses = 1; pauses <= 20; pauses++) {
-    const leader = await findLeader();
+    const leader = await findLeader(3);
     const other = (leader % 3) + 1;
     const { ID } = await call(leader, 'lease/grant', { TTL: ttlSeconds });
     await call(other, 'kv/range', { key: 'AA==' });

@@ -165,6 +165,15 @@ const unopened = () =>
     .log(1, saved, file(5));
 const corrupt = () => new Sample().panic('walpb: crc mismatch');
 
+/** n1 panics below a call, after these lines of its log. */
+function dereferenced(call: string, ...lines: string[]): Sample {
+  const sample = new Sample().panic('nil pointer dereference, at go.etcd.io/bbolt.(*Tx).Bucket');
+  sample.leader.panicStack = [call];
+  for (const line of lines) sample.log(8, line);
+  return sample;
+}
+const [inAuth, closing] = ['v3/auth.(*authStore).IsAdminPermitted', 'closing old backend file'];
+
 function orphaned(recorded: number, purged: number, ...left: number[]): Sample {
   const name = (index: number): string => `02-0${index}.snap`;
   const sample = new Sample().log(2, 'purged', { path: `/member/snap/${name(purged)}` });
@@ -320,6 +329,15 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
         cutShort()
           .resume(10)
           .forward(10.1, { kind: 'lease_revoke', lease_revoke: { ID: 6n } }),
+    },
+  ],
+  'etcd-closed-backend': [
+    () => dereferenced(inAuth, closing, 'restored auth store'),
+    {
+      'a panic without a snapshot': () => dereferenced(inAuth),
+      'a panic after the snapshot': () =>
+        dereferenced(inAuth, closing, 'restored auth store', 'closed old backend file'),
+      'a read by another store': () => dereferenced('v3/storage/mvcc.(*store).hash', closing),
     },
   ],
   'etcd-slow-revoke': [
