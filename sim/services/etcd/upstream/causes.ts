@@ -259,11 +259,20 @@ function isRevokedAtResume(lease: bigint, { evidence, timing }: RunRecord): bool
   );
 }
 
-/** A former leader revoked the lease. The discovery recipe then sees the same loss. */
-export const revokeAtResume: Matcher = (violation, run) =>
-  violation.id === 'discovery/timely-removal'
-    ? isRevokedAtResume(leaseOf(violation), run)
-    : ofRenewal((lease) => isRevokedAtResume(lease, run))(violation, run);
+/** A former leader revoked the lease. That contradicts its renewals in each check that relies on them. */
+export const revokeAtResume: Matcher = (violation, run) => {
+  if (violation.id === 'discovery/timely-removal') return isRevokedAtResume(leaseOf(violation), run);
+  if (violation.id !== 'history/linearizability')
+    return ofRenewal((lease) => isRevokedAtResume(lease, run))(violation, run);
+  const renewal = run.history.calls.find(
+    ({ id, request, outcome }) =>
+      violation.operations.includes(id) &&
+      outcome?.status === 'ok' &&
+      request.kind === 'lease_keep_alive' &&
+      isRevokedAtResume(request.lease_keep_alive.ID, run),
+  );
+  return renewal !== undefined && forgetOutcome(renewal);
+};
 
 /** Raft dropped the revocation of this lease, and the retry was not overdue. */
 export const droppedRevoke: Matcher = (violation, { evidence, timing }) => {

@@ -508,3 +508,12 @@ it("attributes an instance's early removal only to the revocation of its own lea
   });
   expect(issues).toEqual(['etcd-resumed-leader', undefined]);
 });
+
+it('attributes a contradiction of the history only if it cites a renewal of the revoked lease', () => {
+  const sample = renew(granted(), 8, 10).resume(10).forward(10.1, revoke);
+  const violation = createViolation({ id: 'history/linearizability' }, verbatim('sample'), 11 * second);
+  const issues = sample.history.calls.map(
+    ({ id }) => filterOf(6, 18).identify({ ...violation, operations: [id] }, sample).cause?.['issue'],
+  );
+  expect(issues).toEqual([undefined, 'etcd-resumed-leader']);
+});
