@@ -82,6 +82,7 @@ const command = new CliCommand('npm run bench -- bugs')
     integer(0, 1e6),
     1,
   )
+  // First failures are mostly luck, and so is a count of fewer than ten hits.
   .option('--rate', 'continue after the first failure, and count the hits per CPU minute')
   .option(
     '--without <NAME,...>',

@@ -133,7 +133,7 @@ export function defineSwarm(command: CliCommand): void {
     .option('--no-canary', 'turn the canary off')
     .option(
       '--goal-runs <N>',
-      `check a scenario's goals once it has N runs; 0: never (default: ${goalRunsDefault}, or ${goalRunsDefault * fullLengthEvery} with short runs, for which N/${fullLengthEvery} full runs also suffice)`,
+      `check a scenario's goals once it has N runs; 0: never (default: 0 with --bug, --etcd or --single-faults, else ${goalRunsDefault}, or ${goalRunsDefault * fullLengthEvery} with short runs, for which N/${fullLengthEvery} full runs also suffice)`,
       integer(0, seedsMax),
     )
     .addOption(sharedOption('run-limit', 'default: 10m, or 30m for Go packages'))

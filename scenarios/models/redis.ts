@@ -20,7 +20,7 @@
  * replication, sentinel, persistence, WAIT).
  *
  * Not modelled: connections (links are ordered, and a replica that detects a gap requests a resync),
- * background rewrites of the append-only file, and chained replicas.
+ * background rewrites of the append-only file, chained replicas, and replica priorities.
  */
 import type { Files } from '../../sim/runtimes/callback/files.ts';
 import type { Machine } from '../../sim/runtimes/callback/callback.ts';

@@ -19,7 +19,16 @@ export interface StoredFormat {
   readonly reader: string;
 }
 
-/** Every stored format. */
+/**
+ * Every stored format. The data states its version here:
+ *
+ *     stored failures          the key `$version`, without which it is 1
+ *     a trace                  after the magic string
+ *     JSON lines, a history    the first line
+ *     swarm results            the first line of each session
+ *     a share link             the parameter `v`
+ *     a fleet                  the table `format`
+ */
 export const storedFormats = {
   failures: {
     noun: msg('format/failures', 'file of stored failures'),

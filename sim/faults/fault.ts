@@ -16,6 +16,10 @@
  * The record's module also declares and documents its nemesis methods, in an interface. Give a new fault's
  * method the name of its kind. Where the two differ, both stay, because users' files contain both.
  *
+ * To add one, follow `diskWipe` in disk.ts. Add it to its module's list and to test/sim/faults/examples.ts,
+ * and run `npm run renew`. The compiler does not ask for `whyImpossible`, which a fault needs if its target
+ * can be missing, nor for `replicaDamage`, which it needs if it destroys data.
+ *
  * A generic fault acts on the `FaultWorld`, and a service's fault on that service's `faultContext`. The
  * viewer loads the records too, so they must not import the simulator code that they act on.
  */

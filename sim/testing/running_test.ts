@@ -299,6 +299,7 @@ class RunningTest {
       changed,
     } = await searchSeeds({
       ...seeds,
+      // Each shard spends its own share, so the last few seeds depend on the number of shards.
       budget: this.hasBudget ? { ...defaultBudget, work: defaultBudget.work / seeds.shard.count } : undefined,
       timeMs: options.timeMs ?? Infinity,
       workers,

@@ -1,6 +1,15 @@
 /**
  * The event kinds of a trace. A kind's number and its argument names are part of the file format. Append new
  * kinds and arguments at the end, and never reorder them. Any change needs a new version of the trace.
+ *
+ * Explanations follow the causes of events, so record each event where it happens, and give it its cause:
+ *
+ *     a delivery                                   its send
+ *     what a process does as it handles an input   that input
+ *     a program's timer                            the cause of the code that set it
+ *
+ * A member can learn of a commit before its own append or sync, because the others may form the quorum.
+ * Upstream etcd is observed from outside, so its `commit` appears only when a message reveals it.
  */
 import type { CrashMode } from '../world/disk/faults.ts';
 import type { DropReason } from '../world/network.ts';

@@ -15,6 +15,15 @@ const each = (names: string, statement: string): Record<string, string> =>
 
 const point = 'simPoint()';
 const atomicPoint = 'simAtomicPoint(simsys.GetCallerPC())';
+/**
+ * A free call keeps an added log line from changing the run (overlay/points.go). It includes the `String`
+ * methods and the writers that it calls, so a race inside a writer is not found through `fmt.Fprintf`. These
+ * edits still change the run:
+ *
+ * - An argument takes a lock, reads an atomic or draws a random number. A `String` method may do all three.
+ * - `time.Now` is on another line than the log call, so that the next readings are 1 ns later.
+ * - An argument ranges over a map, and the goroutine does so again before its next preemption point.
+ */
 const freeCall = 'simBeginFree(); defer simEndFree()';
 const logCall = 'simBeginLog(); defer simEndFree()';
 

@@ -17,7 +17,22 @@ export interface Toolchain {
 /** A `go` command that exited with an error. The message is what it printed. */
 export class GoCommandError extends Error {}
 
-/** The overlay edits Go's own sources, so it fits only the release that it was written for. */
+/**
+ * The overlay edits Go's own sources, so it fits only the release that it was written for, with all its
+ * patches. An edit that does not find its place stops the build. To move to a new release:
+ *
+ * 1. Change it here, in the workflows (such as the nightly job `go-releases`) and in the docs.
+ * 2. Set GOTOOLCHAIN to it, run the long tests in test/sim/runtimes/go, and repair the edits that fail.
+ * 3. Compare these sources below GOROOT/src with the previous release's. The compiler cannot check them.
+ *
+ *        symbols.ts             the layout of `pcHeader`, `_func` and `inlinedCall` in package runtime
+ *        goroutines.ts          the offsets in `g` and `m`, and the `waitReason`s, in runtime/runtime2.go
+ *        overlay/scheduler.go   `findRunnable`, which must take runnable goroutines only through `runqget`
+ *        call_counter.ts        the linker's function names, and its first data address: above the counter
+ *        test_process.ts        the lines that package testing prints with `-test.v=test2json`
+ *
+ * 4. Run `npm run suite -- compatibility-go`, `npm run bench -- go-tests` and a scenario with `--etcd`.
+ */
 const supportedRelease = '1.27';
 
 /** Names it in messages. */

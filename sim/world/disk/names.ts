@@ -54,7 +54,10 @@ function dependsOn(later: NameChange, earlier: NameChange): boolean {
   return node.kind === 'directory' && later.removeFrom !== null && later.addTo !== null;
 }
 
-/** Whether a commit for `nodes[0]` persists a change. The other nodes are the directories above it. */
+/**
+ * Whether a commit for `nodes[0]` persists a change. The other nodes are the directories above it. ext4 and
+ * XFS often persist the names in other directories too, but a program must not rely on that.
+ */
 function isCoveredBy(nodes: readonly Node[], { node, removeFrom, addTo }: NameChange): boolean {
   const directory = nodes[0]?.kind === 'file' ? nodes[1] : nodes[0];
   return nodes.includes(node) || removeFrom === directory || addTo === directory;

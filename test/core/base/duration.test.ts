@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { parseGoDuration } from '../../../core/base/duration.ts';
 
-// The values and the messages are those of Go 1.26's time.ParseDuration.
+// The values and the messages are those of Go's time.ParseDuration.
 it.each([
   ['0', 0],
   ['-0', 0],

@@ -208,7 +208,7 @@ it('rejects a client that requests large responses without reading them, and kee
       );
     }),
   );
-  // Don't destroy the client inside the last response's callback: Node.js 20 has a use-after-free there.
+  // Leave the last response's callback before the client is destroyed.
   await new Promise((resolve) => setImmediate(resolve));
   client.destroy();
   expect(outcomes.filter((outcome) => outcome === 'served').length).toBeLessThan(150);

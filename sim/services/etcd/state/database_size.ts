@@ -7,6 +7,7 @@
  *     a restored database     has the padding of the saved one
  *
  * The padding belongs to the file, so a power loss before the rename brings the old size back.
+ * It does not prolong a start, a compaction or a hash, and copying it does not slow other I/O.
  */
 import * as z from 'zod';
 import { nsPerMs, nsPerSecond } from '../../../../core/limits.ts';

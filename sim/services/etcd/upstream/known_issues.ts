@@ -5,6 +5,9 @@
  *
  * A run avoids an issue's trigger if it can. A trigger excuses nothing: only a matcher does, which recognizes
  * the issue by its cause. An issue with neither fails a run like a new bug.
+ *
+ * The scripts that docs/reference/upstream-findings.md lists as already reported also show their bugs on
+ * v3.7.5, except failed-txn and first-start. lost-rename is confirmed only on v3.6.18.
  */
 import * as causes from './causes.ts';
 
@@ -62,6 +65,8 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.readOfOldBackend,
   },
   {
+    // A purge does not sync the directory. POSIX allows the gap, but a journal such as ext4's prevents it.
+    // The member exits with `walpb: crc mismatch`, until the segments before the gap are removed.
     id: 'etcd-purge-gap',
     title: 'A member cannot start if a power loss undoes only a part of a purge of its WAL',
     releases: everywhere,
@@ -92,6 +97,7 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.checkpointDuringRenewal,
   },
   {
+    // It needs `LeaseCheckpoint`, like the next one. `lease-handovers` finds both on v3.6.18.
     id: 'etcd-transfer-renewal',
     title: 'A renewal during a leadership transfer lasts only as long as the last checkpoint',
     releases: everywhere,
@@ -116,6 +122,7 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.undisclosed,
   },
   {
+    // `whole-api` finds it. On 3.5, it also finds the next two.
     id: 'etcd-alarm-action',
     title: 'An alarm request with an unknown action crashes the member',
     releases: everywhere,
@@ -135,7 +142,7 @@ export const knownIssues: readonly KnownIssue[] = [
     trigger: 'secondAlarmType',
   },
   {
-    // A grant is compared only with the role's first permission for that key.
+    // A grant is compared only with the role's first permission for that key. Found by reading the source.
     id: 'etcd-repeated-grant',
     title: 'A grant does not replace a permission if the role has another one with the same key',
     releases: everywhere,
@@ -143,6 +150,7 @@ export const knownIssues: readonly KnownIssue[] = [
   },
   {
     // A start does not validate the membership changes that it replays, but takes their URLs into memory.
+    // `whole-api` finds it on v3.7.5.
     id: 'etcd-rejected-update',
     title: 'A member that restarts applies an update of peer URLs that the cluster has rejected',
     releases: { 7: unfixed },
@@ -215,6 +223,7 @@ export const knownIssues: readonly KnownIssue[] = [
     trigger: 'lostSnapshot',
   },
   {
+    // A design choice, which detcd's own etcd shares. A leader drops revocations during a transfer.
     id: 'etcd-slow-revoke',
     title: 'A failed revocation of an expired lease is retried only after 7 s',
     releases: everywhere,
@@ -227,6 +236,7 @@ export const knownIssues: readonly KnownIssue[] = [
     trigger: 'compactionAtZero',
   },
   {
+    // By the source, `CompactHashCheck` can then raise CORRUPT for a member that lags.
     id: 'etcd-empty-hash',
     title: 'The hash of a revision without keys changes with its compaction',
     releases: everywhere,

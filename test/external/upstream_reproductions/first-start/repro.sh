@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A member that crashes between creating its WAL and saving the initial members never starts an election.
+# The script does not show it on v3.7.5.
 source "$(dirname "$0")/../cluster.sh"
 
 needs_failpoints

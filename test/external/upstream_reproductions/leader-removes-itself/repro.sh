@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The leader of two members removes itself and exits. If the other has missed the commit, it waits for a
 # second vote for ever.
+# detcd's own etcd does the same.
 source "$(dirname "$0")/../cluster.sh"
 
 needs_failpoints

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A keep-alive that races with a lease checkpoint returns the full TTL, but renews the lease only for the
 # time that it had left at the checkpoint. This takes 6 minutes, as the first checkpoint is due after 5.
+# It needs `LeaseCheckpoint`. A checkpoint that is applied during lessor.Renew causes it.
 source "$(dirname "$0")/../cluster.sh"
 
 needs_failpoints

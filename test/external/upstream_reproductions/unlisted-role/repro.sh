@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # RoleList omits a role whose name starts with the byte 0xff.
+# RoleAdd accepts the name. detcd's own etcd does the same.
 source "$(dirname "$0")/../cluster.sh"
 
 start_cluster 1

@@ -4,6 +4,8 @@
  *
  * A write is recognized as etcd does it, by the proposal id in its entry. A round is recognized by its
  * context.
+ *
+ * v2 requests, and promotions that a follower forwards, are not linked to their entries.
  */
 import { type ErrorResponse, errors } from '../../../../../core/api/errors.ts';
 import { readProposalId } from '../../../../../core/api/raft_request.ts';
