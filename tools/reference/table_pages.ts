@@ -18,9 +18,9 @@ function notDrawnRows(): string[][] {
 }
 
 function faultKindsPage(): string {
-  const rows = builtInFaults.all.map(({ kind, does = '', nemesisMethods = {} }) => {
-    const [first, ...others] = Object.keys(nemesisMethods);
-    const method = first === undefined || [first, ...others].includes(kind) ? '' : ` (\`${first}()\`)`;
+  const rows = builtInFaults.all.map(({ kind, does = '', nemesisMethods }) => {
+    const methods = Object.keys(nemesisMethods ?? {});
+    const method = methods.length === 0 || methods.includes(kind) ? '' : ` (\`${methods[0]}()\`)`;
     return [`\`${kind}\`${method}`, does];
   });
   return [

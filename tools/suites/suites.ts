@@ -155,7 +155,7 @@ export const suites: Record<string, Suite> = {
     cpuMinutes: 3,
     tests: [
       ...below('test', 'tidy/ cli/docs viz/docs_search bench/records sim/faults/records'),
-      ...below('test', 'external/differential/differential.test sim/faults/recipes'),
+      ...below('test', 'sim/faults/recipes'),
       'test/sim/services/etcd/upstream/known_issues',
       // It reads the types of the whole product.
       'test/e2e/formats/schemas',

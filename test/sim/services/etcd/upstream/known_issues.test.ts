@@ -17,17 +17,11 @@ import { findCluster } from '../../../../../sim/services/etcd/service.ts';
 import { StreamProgress } from '../../../../../sim/services/etcd/upstream/client_transport.ts';
 import { ProcessEvidence } from '../../../../../sim/services/etcd/upstream/evidence.ts';
 import { IssueFilter } from '../../../../../sim/services/etcd/upstream/issue_filter.ts';
-import {
-  affects,
-  type KnownIssue,
-  knownIssues,
-  triggers,
-} from '../../../../../sim/services/etcd/upstream/known_issues.ts';
+import { affects, knownIssues } from '../../../../../sim/services/etcd/upstream/known_issues.ts';
 import { testedReleases } from '../../../../../sim/services/etcd/upstream/releases.ts';
 import { knownFailuresSchema } from '../../../../../sim/trace/known_failure.ts';
 import { createViolation, type Violation } from '../../../../../sim/trace/violation.ts';
 import { rows } from '../../../../../bench/bugs/scoreboard/rows.ts';
-import { root } from '../../../../tidy/sources.ts';
 
 const releaseOf = (version: string) => {
   const [, minor = 0, patch = 0] = version.split('.').map(Number);
