@@ -144,20 +144,21 @@ class DiskActions {
     this.actions.set(event, { ...crash, ...disruption, kind: 'process', change });
   }
 
-  /**
-   * Returns the unsynced changes that a crash may have undone. A file's loss of contents goes with its last
-   * write. A name loses its last changes, so the search for them goes backwards.
-   */
+  /** Returns the unsynced changes that a crash may have undone, newest first, each with its loss if any. */
   private undoneBy({ losses }: CrashOutcome): [FileAction, Loss | undefined][] {
-    const unclaimed = Map.groupBy(losses, ({ kind, path }) => `${kind} ${path}`);
+    const lossesByKey = Map.groupBy(losses, ({ kind, path }) => `${kind} ${path}`);
     const undone: [FileAction, Loss | undefined][] = [];
     for (const { action, syncPath } of this.unsynced.toReversed()) {
       const { change } = action;
-      const isName = changesName(change);
-      const candidates = unclaimed.get(isName ? `${change.kind} ${change.path}` : `contents ${syncPath}`);
-      const loss = candidates?.pop();
-      if (isName ? loss === undefined : candidates === undefined) continue;
-      undone.push([action, loss]);
+      if (changesName(change)) {
+        // Each lost change of a name is reported, and a name loses its newest changes.
+        const loss = lossesByKey.get(`${change.kind} ${change.path}`)?.pop();
+        if (loss !== undefined) undone.push([action, loss]);
+      } else {
+        // Lost contents are reported once per file. They may include any write. The newest gets the loss.
+        const lostContents = lossesByKey.get(`contents ${syncPath}`);
+        if (lostContents !== undefined) undone.push([action, lostContents.pop()]);
+      }
     }
     return undone;
   }

@@ -5,7 +5,7 @@
 import { checkEtcd } from '../services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory, EtcdOperation } from '../services/etcd/checkers/history/etcd_history.ts';
 import { identityOf, mapsIn, textOf } from '../checkers/history/edn.ts';
-import { turnsOf } from '../checkers/history/event_order.ts';
+import { countLooseOrders, type TieOrder } from '../checkers/history/event_order.ts';
 import { requireConsistentCalls } from '../checkers/history/consistent_calls.ts';
 import { excerpt, HistoryFormatError, type OnProgress } from '../checkers/history/file_reading.ts';
 import { bytesOf, decodeUtf8, type HistorySource } from '../checkers/history/history_bytes.ts';
@@ -304,34 +304,33 @@ function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): M
 
 /**
  * Checks a history in which several processes may get a response and call again at the same time. No single
- * order of those events says exactly what the history does, so the cheap checks come first:
- *
- * 1. A turn keeps the own order of one process in each tie. It assumes less, so only a violation counts.
- * 2. The turn `all` keeps the order of every process. It assumes more, so only a pass counts.
- * 3. `hasTies` makes the checker respect each process's order itself, or say that it cannot decide.
+ * order of such a tie says exactly what the history does. A loose order assumes less, so only its violation
+ * counts. The strict order assumes more, so only its pass counts. Both are cheaper than the last resort, in
+ * which the checker respects each process's order itself, or reports that it cannot decide.
  */
 function checkJepsenWithTies(
   recorded: ParsedHistory & { jepsen: JepsenHistory },
   options: HistoryCheckOptions,
 ): ModelResult {
-  const checkTurn = (turn: number | 'all'): ModelResult =>
-    checkJepsen({ ...recorded, jepsen: withTiesOrdered(recorded.jepsen, turn) }, options);
-  const turns = turnsOf(recorded.jepsen.ties ?? []);
-  const first = checkJepsen(recorded, options);
-  if (turns === 1 || first.verdict === 'violation') return first;
-  const strictest = checkTurn('all');
-  if (strictest.verdict === 'linearizable') return strictest;
-  for (let turn = 1; turn < turns; turn++) {
-    const next = checkTurn(turn);
-    if (next.verdict === 'violation') return next;
+  const checkInOrder = (order: TieOrder): ModelResult =>
+    checkJepsen({ ...recorded, jepsen: withTiesOrdered(recorded.jepsen, order) }, options);
+  const looseOrders = countLooseOrders(recorded.jepsen.ties ?? []);
+  // The parser has put the events in loose order 0, which is exact if there is no other.
+  const asParsed = checkJepsen(recorded, options);
+  if (looseOrders === 1 || asParsed.verdict === 'violation') return asParsed;
+  const strict = checkInOrder('strict');
+  if (strict.verdict === 'linearizable') return strict;
+  for (let order = 1; order < looseOrders; order++) {
+    const loose = checkInOrder(order);
+    if (loose.verdict === 'violation') return loose;
   }
-  return checkJepsen(recorded, options, true);
+  return checkJepsen(recorded, options, { hasTies: true });
 }
 
 function checkJepsen(
   recorded: ParsedHistory & { jepsen: JepsenHistory },
   options: HistoryCheckOptions,
-  hasTies = false,
+  { hasTies = false } = {},
 ): ModelResult {
   const { form, jepsen } = recorded;
   const levels = levelNames.map(modelOf);

@@ -22,30 +22,38 @@ import { testCallsIn } from './test_calls.ts';
 /** The `simTest`s that one test runner has been given. */
 export class DeclaredTests {
   private readonly runner: RunnerName;
+  /** Whether the runner may declare tests at any time, so that no test is known to be the last. */
+  private readonly checksAtExit: boolean;
   private readonly unstarted = new Set<symbol>();
   /** By file: the names of its tests that have started, with those of their suites. */
   private readonly started = new Map<string, Set<string>>();
 
   constructor(runner: RunnerName) {
     this.runner = runner;
+    this.checksAtExit = runner === 'node';
   }
 
-  /** Notes a declaration, and returns the function to call when that test starts. */
+  /** Records a declared test, and returns the function to call when that test starts. */
   add(): (testPath: string, fullName: string) => void {
     // A runner may evaluate another file, or the same one again, in this process.
-    if (this.runner !== 'node' && this.unstarted.size === 0) this.started.clear();
-    const token = Symbol();
-    this.unstarted.add(token);
-    return (testPath, fullName) => {
-      if (this.runner === 'node' && this.started.size === 0) process.once('exit', () => this.atExit());
-      this.unstarted.delete(token);
-      this.started.set(testPath, (this.started.get(testPath) ?? new Set<string>()).add(fullName));
-    };
+    const beginsFile = !this.checksAtExit && this.unstarted.size === 0;
+    if (beginsFile) this.started.clear();
+    const test = Symbol();
+    this.unstarted.add(test);
+    return (testPath, fullName) => this.onStart(test, testPath, fullName);
+  }
+
+  private onStart(test: symbol, testPath: string, fullName: string): void {
+    const isFirst = this.started.size === 0;
+    if (this.checksAtExit && isFirst) process.once('exit', () => this.atExit());
+    this.unstarted.delete(test);
+    this.started.getOrInsertComputed(testPath, () => new Set()).add(fullName);
   }
 
   /** Call it when a test has passed. Throws UsageError if it was the last one, and its file has orphans. */
   afterTest(): void {
-    const problems = this.runner === 'node' ? [] : this.describeOrphans();
+    if (this.checksAtExit) return;
+    const problems = this.describeOrphans();
     if (problems.length > 0) throw new UsageError(problems.join('\n'));
   }
 

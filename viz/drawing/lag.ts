@@ -14,8 +14,8 @@ import { addTriangle, hatch, LabelSlots, textWidth } from './pen.ts';
 import type { Row } from './rows.ts';
 import { alpha, groupColor, type Palette } from './theme.ts';
 
-/** A lag of this many entries or more fills the lane. It keeps the usual lag of one or two entries low. */
-const fullLagMin = 10;
+/** A lane's height stands for at least this many entries, so that a normal lag of one or two looks small. */
+const laneEntriesMin = 10;
 /** The space above the highest lag, for the labels. */
 const labelHeight = 13;
 /** A smaller area, in pixels, could not be read, and is left out. */
@@ -51,8 +51,8 @@ function lagAreas(frame: Frame): readonly LagArea[] {
         .map((episode): LagArea => ({ ...episode, row, kind, lags, scale: 0 }));
     });
   });
-  const fullLag = Math.max(fullLagMin, ...wide.map(peakOf));
-  for (const area of wide) area.scale = (area.row.height - labelHeight - 3) / fullLag;
+  const laneEntries = Math.max(laneEntriesMin, ...wide.map(peakOf));
+  for (const area of wide) area.scale = (area.row.height - labelHeight - 3) / laneEntries;
   const areas = wide.filter((area) => peakOf(area) * area.scale >= readable.height);
   areasOfFrame.set(frame, areas);
   return areas;

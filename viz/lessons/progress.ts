@@ -18,6 +18,7 @@ const answerSchema = z.object({
 });
 const recordSchema = z.object({ answers: z.array(answerSchema), isFinished: z.boolean() });
 
+type StoredAnswer = z.infer<typeof answerSchema>;
 type LessonRecord = z.infer<typeof recordSchema>;
 
 const emptyRecord: LessonRecord = { answers: [], isFinished: false };
@@ -85,25 +86,27 @@ export interface LessonProgress {
   readonly address: string;
 }
 
-/** Returns the progress in a lesson. It needs no run, so it compares only the text that depends on none. */
+/** Whether a stored text may be this one. A text that depends on a run is unknown here, so it may be any. */
+const mayBe = (stored: string, text: LessonText): boolean => typeof text !== 'string' || text === stored;
+
+/** Whether a stored answer fits the step as the course has it now. */
+function fitsStep({ step, prompt, choice }: StoredAnswer, { title, question }: LessonStep): boolean {
+  const isSameQuestion = step === title && mayBe(prompt, question.prompt);
+  return isSameQuestion && (choice === null || question.choices.some((text) => mayBe(choice, text)));
+}
+
+/** Returns the progress in a lesson, without simulating its runs. */
 export function progressOf(lesson: Lesson): LessonProgress {
-  const { answers, isFinished } = readRecord(lesson);
-  const hasAnswer = lesson.steps.map(({ title, question: { prompt, choices } }) =>
-    answers.some(
-      (each) =>
-        each.step === title &&
-        (typeof prompt !== 'string' || each.prompt === prompt) &&
-        choices.some(
-          (choice) => each.choice === null || typeof choice !== 'string' || each.choice === choice,
-        ),
-    ),
-  );
+  const record = readRecord(lesson);
+  const hasAnswer = lesson.steps.map((step) => record.answers.some((answer) => fitsStep(answer, step)));
+  const firstOpenStep = hasAnswer.indexOf(false);
   // A change of the course can remove the only step that was still open.
-  const open = isFinished ? -1 : hasAnswer.indexOf(false);
+  const isFinished = record.isFinished || firstOpenStep < 0;
+  const resumes = !isFinished && firstOpenStep > 0;
   return {
-    isFinished: open < 0,
+    isFinished,
     answered: hasAnswer.filter(Boolean).length,
-    address: `#lesson=${lesson.id}${open > 0 ? `&step=${open + 1}` : ''}`,
+    address: `#lesson=${lesson.id}${resumes ? `&step=${firstOpenStep + 1}` : ''}`,
   };
 }
 

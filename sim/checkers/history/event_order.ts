@@ -122,7 +122,7 @@ function sortEvents<Event extends StampedEvent>(
     if (end - start === 1) continue;
     const tie = tieOf(start, events.slice(start, end));
     if (tie.callingAgain.length > 1) ties.push(tie);
-    for (const [place, at] of orderTie(tie, 0).entries()) positions[start + at] = start + place + 1;
+    for (const [place, at] of orderTieLoosely(tie, 0).entries()) positions[start + at] = start + place + 1;
   }
   return { events, positions, hasTime: true, ties, ...(isSorted(stamps) ? {} : { sortedBy: field }) };
 }
@@ -148,11 +148,11 @@ function tieOf(start: number, events: readonly StampedEvent[]): Tie {
  *     process 1   invoke
  *     process 2   ok
  *
- * Only one process can keep it, and `turn` says which. For a second one, a total order would have to claim
+ * Only one process can keep it, and `order` says which. For a second one, a total order would have to claim
  * that one of the two responses preceded the other process's call, which the history does not say.
  */
-function orderTie({ processes, areCalls, callingAgain }: Tie, turn: number): number[] {
-  const kept = callingAgain[turn % callingAgain.length];
+function orderTieLoosely({ processes, areCalls, callingAgain }: Tie, order: number): number[] {
+  const kept = callingAgain[order % callingAgain.length];
   const stageOf = (at: number): number => (processes[at] === kept ? 1 : areCalls[at] === true ? 0 : 2);
   return Array.from(processes.keys()).sort((a, b) => stageOf(a) - stageOf(b));
 }
@@ -161,7 +161,7 @@ function orderTie({ processes, areCalls, callingAgain }: Tie, turn: number): num
  * Orders a tie so that every process keeps its own order. It follows the lines, except that a process's
  * opening call goes first and its closing response last. That assumes more than the history says.
  */
-function orderTieForAll({ processes, areCalls }: Tie): number[] {
+function orderTieStrictly({ processes, areCalls }: Tie): number[] {
   const places = Array.from(processes.keys());
   const firsts = new Map(places.toReversed().map((at) => [processes[at], at]));
   const lasts = new Map(places.map((at) => [processes[at], at]));
@@ -172,20 +172,23 @@ function orderTieForAll({ processes, areCalls }: Tie): number[] {
   return places.sort((a, b) => stageOf(a) - stageOf(b));
 }
 
-/** Returns the number of turns after which each process has kept its own order in each tie. */
-export function turnsOf(ties: readonly Tie[]): number {
+/**
+ * A way to order the events of all ties. Loose order `n` keeps the own order of each tie's `n`-th process
+ * that calls again. The strict order keeps that of every process.
+ */
+export type TieOrder = number | 'strict';
+
+/** Returns the number of loose orders that it takes for each process to keep its own order in each tie. */
+export function countLooseOrders(ties: readonly Tie[]): number {
   return ties.reduce((most, { callingAgain }) => Math.max(most, callingAgain.length), 1);
 }
 
-/**
- * Returns the new position of each tied event, by its position in turn 0. In the turn `all`, every process
- * keeps its own order.
- */
-export function movesOf(ties: readonly Tie[], turn: number | 'all'): Map<number, number> {
+/** Returns the position of each tied event in `order`, by its position in loose order 0. */
+export function movesOf(ties: readonly Tie[], order: TieOrder): Map<number, number> {
   const moves = new Map<number, number>();
   for (const tie of ties) {
-    const before = orderTie(tie, 0);
-    const after = turn === 'all' ? orderTieForAll(tie) : orderTie(tie, turn);
+    const before = orderTieLoosely(tie, 0);
+    const after = order === 'strict' ? orderTieStrictly(tie) : orderTieLoosely(tie, order);
     const positions = new Map(before.map((at, place) => [at, tie.start + place + 1]));
     for (const [place, at] of after.entries()) moves.set(positions.get(at) as number, tie.start + place + 1);
   }

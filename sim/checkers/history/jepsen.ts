@@ -22,7 +22,7 @@ import {
   keywordOf,
   textOf,
 } from './edn.ts';
-import { movesOf, type Tie } from './event_order.ts';
+import { movesOf, type Tie, type TieOrder } from './event_order.ts';
 import type { EventTable } from './event_table.ts';
 import { HistoryFormatError } from './file_reading.ts';
 import { type JepsenOperation, type JepsenRequest, OperationTable } from './operation_table.ts';
@@ -96,9 +96,9 @@ function withKeysApart(operations: JepsenOperation[], lineAt: LineAt): JepsenOpe
 }
 
 /** Returns the history with another order of the events that have the same time (event_order.ts). */
-export function withTiesOrdered(history: JepsenHistory, turn: number | 'all'): JepsenHistory {
+export function withTiesOrdered(history: JepsenHistory, order: TieOrder): JepsenHistory {
   const { table, hasCalls, hasTime, lineAt, ties = [] } = history;
-  const moves = movesOf(ties, turn);
+  const moves = movesOf(ties, order);
   const origins = new Map([...moves].map(([from, to]) => [to, from]));
   const operations = history.operations.map((each) => {
     const callNs = moves.get(each.callNs) ?? each.callNs;

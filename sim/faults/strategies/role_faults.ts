@@ -406,6 +406,16 @@ function* starveLeader(steps: AttackSteps): Script {
   yield* steps.elect(followers);
 }
 
+/**
+ * Whether all members are applications that use their disks. That leaves out etcd, which does what
+ * `starveLeader` does with its own triggered fault, `long-tail`.
+ */
+function areApplicationsWithFiles(nemesis: Nemesis): boolean {
+  return nemesis.members.every(
+    (member) => isApplication(nemesis, member) && nemesis.disk(member).hasOpenedFiles,
+  );
+}
+
 interface Attack {
   readonly name: string;
   /** The fault families that it needs besides `partition`. */
@@ -456,11 +466,7 @@ const attacks: readonly Attack[] = [
     name: 'starve-leader',
     families: ['crash', 'slowDisk'],
     weight: 10,
-    // etcd has a row of its own for a long tail.
-    suits: (nemesis) =>
-      nemesis.members.every(
-        (member) => isApplication(nemesis, member) && nemesis.disk(member).hasOpenedFiles,
-      ),
+    suits: areApplicationsWithFiles,
     run: starveLeader,
   },
 ];

@@ -267,19 +267,24 @@ function withConsequenceHint(violation: Violation, matches: readonly Match[]): V
  */
 export function entriesFor(violations: readonly Violation[]): SuggestedEntry[] {
   const entries: SuggestedEntry[] = [];
-  let remaining = violations;
-  for (const known of violations) {
-    const pattern = remaining.includes(known) ? patternOf(known) : undefined;
+  let uncovered = violations;
+  for (const violation of violations) {
+    if (!uncovered.includes(violation)) continue;
+    const pattern = patternOf(violation);
     if (pattern === undefined) continue;
-    const match = { entry: { ...pattern, reason: '' }, known, isOutage: isProcessDown(known) };
-    const others = remaining.filter((each) => !matchesFailure(pattern, each) && !isConsequence(each, match));
-    const consequences = [
-      ...new Set(others.filter((each) => mayFollowFrom(each, known)).map(({ id }) => id)),
-    ];
+    uncovered = uncovered.filter((each) => !patternTolerates(pattern, violation, each));
+    const followers = uncovered.filter((each) => mayFollowFrom(each, violation));
+    const consequences = [...new Set(followers.map(({ id }) => id))];
     entries.push({ ...pattern, ...(consequences.length > 0 && { consequences }) });
-    remaining = others.filter((each) => !mayFollowFrom(each, known));
+    uncovered = uncovered.filter((each) => !followers.includes(each));
   }
   return entries;
+}
+
+/** Whether the pattern of `known` tolerates another violation, even if it lists no `consequences`. */
+function patternTolerates(pattern: FailurePattern, known: Violation, other: Violation): boolean {
+  const match = { entry: { ...pattern, reason: '' }, known, isOutage: isProcessDown(known) };
+  return matchesFailure(pattern, other) || isConsequence(other, match);
 }
 
 /**

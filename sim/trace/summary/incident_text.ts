@@ -21,8 +21,8 @@ export interface IncidentRow extends Pick<Incident, 'kind' | 'atNs' | 'event'> {
   readonly text: StructuredMessage;
 }
 
-/** A list with more rows is grouped. It stays longer if the run has more kinds of incident. */
-const rowsMax = 10;
+/** The number of rows at which grouping stops. Each kind of incident keeps a row, so there may be more. */
+const rowsWanted = 10;
 
 /**
  * Returns the rows that summarize a run, in time order. They leave out the first election, and the leaders
@@ -37,20 +37,7 @@ export function incidentRows(
   const listed = incidents.filter((each) =>
     each.kind === 'election' ? !each.isStartup : each.kind !== 'stepDown',
   );
-  const byKind = Map.groupBy(isComplete ? [] : listed, groupKeyOf);
-  byKind.delete(null);
-  const kinds = [...byKind.values()];
-  const groups = new Map<Incident, readonly Incident[]>();
-  let rows = listed.length;
-  // Members save snapshots all the time, so those always share a row.
-  const isRoutine = ([{ kind }]: readonly [Incident, ...Incident[]]): boolean => kind === 'snapshotSaved';
-  for (const own of kinds.sort(
-    (a, b) => Number(isRoutine(b)) - Number(isRoutine(a)) || b.length - a.length,
-  )) {
-    if (own.length === 1 || (rows <= rowsMax && !isRoutine(own))) continue;
-    for (const each of own) groups.set(each, own);
-    rows -= own.length - 1;
-  }
+  const groups = groupsOf(isComplete ? [] : listed);
   return listed.flatMap((incident) => {
     const { kind, atNs, event } = incident;
     const group = groups.get(incident);
@@ -58,6 +45,25 @@ export function incidentRows(
     const text = group ? describeGroup(incident, group, info, registry) : describeIncident(incident, info);
     return { kind, atNs, event, text };
   });
+}
+
+/** Returns the incidents that share a row, each with all incidents of that row. */
+function groupsOf(incidents: readonly Incident[]): Map<Incident, readonly Incident[]> {
+  const byKind = Map.groupBy(incidents, groupKeyOf);
+  byKind.delete(null);
+  // Members save snapshots all the time, so those always share a row.
+  const isRoutine = ([{ kind }]: readonly [Incident, ...Incident[]]): boolean => kind === 'snapshotSaved';
+  const candidates = [...byKind.values()]
+    .filter((group) => group.length > 1)
+    .sort((a, b) => Number(isRoutine(b)) - Number(isRoutine(a)) || b.length - a.length);
+  const groups = new Map<Incident, readonly Incident[]>();
+  let rows = incidents.length;
+  for (const group of candidates) {
+    if (rows <= rowsWanted && !isRoutine(group)) break;
+    for (const incident of group) groups.set(incident, group);
+    rows -= group.length - 1;
+  }
+  return groups;
 }
 
 /** Returns the value that the incidents of one row share, or null for one that is never joined. */

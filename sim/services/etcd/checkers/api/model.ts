@@ -117,32 +117,39 @@ interface Assignment<Value> {
 
 /** Assignments of one variable, indexed by time. */
 class Assignments<Value> {
-  /** Those that have an end, sorted by it. None of them spans more than `longest`. */
+  /** The assignments that have an end, sorted by it. */
   private readonly ended: Assignment<Value>[] = [];
-  private longest = 0;
+  /** The longest time from start to end in `ended`. */
+  private longestSpan = 0;
+  /** The assignments that may take effect at any later time, so that none is ever certainly overwritten. */
   private readonly open: Assignment<Value>[] = [];
 
   add(assignment: Assignment<Value>): void {
-    const { value, start, end } = assignment;
+    const { start, end } = assignment;
     if (end < Infinity) {
-      this.longest = Math.max(this.longest, end - start);
+      this.longestSpan = Math.max(this.longestSpan, end - start);
       this.ended.splice(this.countUpTo(end), 0, assignment);
-      return;
-    }
-    // An open assignment is never overwritten, so a later one of the same value adds nothing. A request does
-    // not see its own, so it takes those of two requests.
+    } else if (!this.isRedundant(assignment)) this.open.push(assignment);
+  }
+
+  /**
+   * Whether every reader already sees this value in an earlier open assignment. A request does not see its
+   * own assignments, so that takes those of two different requests.
+   */
+  private isRedundant({ value, start }: Assignment<Value>): boolean {
     const earlier = this.open.filter((each) => each.value === value && each.start <= start);
-    if (earlier.every(({ by }) => by === earlier[0]?.by)) this.open.push(assignment);
+    return earlier.some(({ by }) => by !== earlier[0]?.by);
   }
 
   /**
    * Adds to `found` at least those that start by `until`, and were not certainly overwritten before `since`.
    */
   addNear(since: number, until: number, found: Assignment<Value>[]): void {
-    for (let at = this.countUpTo(until + this.longest) - 1, latest = -1; at >= 0; at--) {
+    let overwrittenBefore = -1;
+    for (let at = this.countUpTo(until + this.longestSpan) - 1; at >= 0; at--) {
       const assignment = this.ended[at] as Assignment<Value>;
-      if (assignment.end < latest) break;
-      if (assignment.end < since) latest = Math.max(latest, assignment.start);
+      if (assignment.end < overwrittenBefore) break;
+      if (assignment.end < since) overwrittenBefore = Math.max(overwrittenBefore, assignment.start);
       found.push(assignment);
     }
     for (const assignment of this.open) found.push(assignment);
