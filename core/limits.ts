@@ -390,8 +390,8 @@ export const allUnreadBytesMax = 512 * 1024 * 1024;
 export const smallResponseBytes = 4096;
 /** The unit in which a large response is encoded. */
 export const responseChunkBytes = 32 * 1024;
-/** Bytes of large responses encoded per event loop turn, over all clients: 1 to 20 ms of CPU time. */
-export const responseBytesPerTurn = 512 * 1024;
+/** Bytes of large responses encoded per event loop iteration, over all clients: 1 to 20 ms of CPU time. */
+export const responseBytesPerIteration = 512 * 1024;
 /** A lease keep-alive stream stops reading requests once more than this many renewals are queued. */
 export const keepAlivesWaitingMax = 100;
 /** Deeper JSON is refused before it exhausts the stack. */

@@ -202,7 +202,7 @@ interface OpenSeedRange {
    * The pass value for stride scheduling: the lowest goes next. It grows more slowly for recently failing
    * scenarios.
    */
-  turn: number;
+  pass: number;
   /** The number of seeds that fit in one batch. Null until a batch has been timed. */
   readonly fitting: number | null;
   readonly is_mutants: boolean;
@@ -220,17 +220,17 @@ function rankOf({ is_mutants, first_seed, next_seed, end_seed }: OpenSeedRange):
  */
 function byUrgency(a: OpenSeedRange, b: OpenSeedRange): number {
   const age = ({ end_seed, campaign }: OpenSeedRange): number => (end_seed === null ? 0 : campaign);
-  return rankOf(b) - rankOf(a) || age(b) - age(a) || a.turn - b.turn || a.id - b.id;
+  return rankOf(b) - rankOf(a) || age(b) - age(a) || a.pass - b.pass || a.id - b.id;
 }
 
 async function planSome(db: Database, sql: Sql, wanted: number): Promise<void> {
   const ranges = await sql<OpenSeedRange>(`
-    select s.*, batch_ms * done / nullif(wall_ms, 0) as fitting, mutants is not null as is_mutants, scenario in (
+    select s.*, s.turn as pass, batch_ms * done / nullif(wall_ms, 0) as fitting, mutants is not null as is_mutants, scenario in (
       select scenario from fleet.failures join fleet.ranges found on found.id = range where last_seen > now() - interval '1 day') as is_finder
     from fleet.ranges s join fleet.campaigns c on c.id = campaign where end_seed is null or next_seed < end_seed`);
   // A new range starts near the current pass value, so that it does not monopolize the queue.
   const latest = ranges.reduce(
-    (most, { turn, end_seed }) => (end_seed === null ? Math.max(most, turn) : most),
+    (most, { pass, end_seed }) => (end_seed === null ? Math.max(most, pass) : most),
     0,
   );
   const [jobs, moved]: [[number, Batch][], Set<OpenSeedRange>] = [[], new Set()];
@@ -243,13 +243,13 @@ async function planSome(db: Database, sql: Sql, wanted: number): Promise<void> {
       : Math.min(Math.max(1, fitting ?? 4), batchSeedsMax, (end_seed ?? Infinity) - from);
     jobs.push([rankOf(range), { kind: 'seeds', campaign, range: id, from, count }]);
     range.next_seed += count;
-    range.turn = Math.max(range.turn, latest - 1) + (range.is_finder ? 1 / failingScenarioWeight : 1);
+    range.pass = Math.max(range.pass, latest - 1) + (range.is_finder ? 1 / failingScenarioWeight : 1);
     moved.add(range);
   }
   await enqueue(db, sql, jobs);
   await sql(
-    `update fleet.ranges s set next_seed = m.next_seed, turn = m.turn
-     from jsonb_to_recordset($1::text::jsonb) as m (id int, next_seed bigint, turn float8) where s.id = m.id`,
+    `update fleet.ranges s set next_seed = m.next_seed, turn = m.pass
+     from jsonb_to_recordset($1::text::jsonb) as m (id int, next_seed bigint, pass float8) where s.id = m.id`,
     JSON.stringify([...moved]),
   );
 }

@@ -37,7 +37,7 @@ function weightedRound(names: readonly string[]): string[] {
   const runs = ordered.flatMap((name) => {
     const weight = swarmWeights.get(name) ?? 1;
     const start = (single.indexOf(name) + 1) / (2 * single.length || 1);
-    return Array.from({ length: weight }, (_, turn) => ({ name, position: start + turn / weight }));
+    return Array.from({ length: weight }, (_, run) => ({ name, position: start + run / weight }));
   });
   return runs.sort((a, b) => a.position - b.position).map(({ name }) => name);
 }

@@ -101,7 +101,7 @@ export interface Inspection {
 export const isViolation = (failure: RunFailure): failure is Violation => 'fields' in failure;
 
 /** Returns the plan of a swarm with named scenarios: each runs a seed before any runs the next one. */
-export function inTurn(scenarios: readonly string[], from: number): (index: number) => PlannedRun {
+export function roundRobin(scenarios: readonly string[], from: number): (index: number) => PlannedRun {
   return (index) => ({
     scenario: scenarios[index % scenarios.length] as string,
     seed: from + Math.floor(index / scenarios.length),

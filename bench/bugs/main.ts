@@ -178,8 +178,8 @@ async function measureSet(
   const results: CaseResult[][] = [];
   const job = async (): Promise<void> => {
     const simulators = checkouts.map(() => new SimulatorProcess());
-    for (const [turn, { bugCase, from }] of waiting)
-      results[turn] = await alternate(checkouts, turn, async (checkout, side) => {
+    for (const [position, { bugCase, from }] of waiting)
+      results[position] = await alternate(checkouts, position, async (checkout, side) => {
         const simulator = simulators[side] as SimulatorProcess;
         const saving = save !== undefined &&
           side === 0 && { save: resolve(save, name, bugCase.name, `${from}`) };

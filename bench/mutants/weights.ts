@@ -5,7 +5,7 @@
  * 1. A survey makes short runs of every scenario, and shows which of them each mutant would affect.
  * 2. A mutant that affects most runs favours no scenario, and is left out. Each other mutant is switched on
  *    in a few of the runs that it affects, until one fails.
- * 3. The mutants that were found decide the turns (turns.ts).
+ * 3. The mutants that were found decide each scenario's runs (allot_runs.ts).
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ import { SimulatorProcess } from '../bugs/simulator_process.ts';
 import { newPath } from '../speed/verdict/measure.ts';
 import { buildProgram, draw, mutatedDirectories, root, withSwitches } from './mutants.ts';
 import { affectedBy, type SurveyedRun, surveyRun } from './survey.ts';
-import { allotTurns, type ScenarioFinds } from './turns.ts';
+import { allotRuns, type ScenarioFinds } from './allot_runs.ts';
 
 /** Far from the seeds with which swarms and benchmarks start. */
 const surveySeeds = [70_001, 70_002];
@@ -118,7 +118,7 @@ function findsOf(surveyed: readonly SurveyedRun[], found: readonly Trial[]): Sce
 
 async function main(flags: Flags): Promise<number> {
   const { surveyed, found } = await measure(flags);
-  const turns = [...allotTurns(findsOf(surveyed, found), seedsDefault)];
+  const weights = [...allotRuns(findsOf(surveyed, found), seedsDefault)];
   const path = 'scenarios/swarm_weights.ts';
   writeFileSync(
     join(root, path),
@@ -126,7 +126,7 @@ async function main(flags: Flags): Promise<number> {
 
 /** Each scenario's runs in a round of the default swarm, from the best to the worst. */
 export const swarmWeights: ReadonlyMap<string, number> = new Map([
-${turns.map(([scenario, count]) => `  ['${scenario}', ${count}],`).join('\n')}
+${weights.map(([scenario, count]) => `  ['${scenario}', ${count}],`).join('\n')}
 ]);
 `,
   );

@@ -52,7 +52,7 @@ export function printError(text: string): void {
 
 /**
  * Prints to stderr even if the thread blocks afterwards. A test runner may run tests in a worker thread,
- * whose `process.stderr` holds back its output until the thread's event loop turns.
+ * whose `process.stderr` holds back its output until the next event loop iteration.
  */
 export function printUnbuffered(text: string): void {
   // Not imports, because the viewer loads this module.

@@ -1,7 +1,7 @@
 /** Injected bugs that cause stale reads in Raft's read paths, and one bug in the lock recipe. */
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { bytes } from '../../core/client/keys.ts';
-import { joinWaitQueue, type Ownership, waitForTurn } from '../../core/client/recipes/lock.ts';
+import { joinWaitQueue, type Ownership, waitUntilFirst } from '../../core/client/recipes/lock.ts';
 import type { RecipeResult } from '../../core/client/recipes/attempt.ts';
 import type { Session } from '../../core/client/recipes/session.ts';
 import type { Task } from '../../core/client/api.ts';
@@ -292,7 +292,7 @@ function* lockInTwoSteps(session: Session): Task<RecipeResult<Ownership>> {
   const joined = yield* joinWaitQueue(session, prefix, bytes(''), untilNs);
   if (joined.status !== 'ok') return joined;
   if (nowNs < queuedMs * nsPerMs) yield* session.client.sleep(queuedMs - nowNs / nsPerMs);
-  return yield* waitForTurn(session, prefix, joined.value, untilNs);
+  return yield* waitUntilFirst(session, prefix, joined.value, untilNs);
 }
 
 const lockWithoutRecheck: InjectedBug = {

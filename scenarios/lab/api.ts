@@ -22,7 +22,7 @@ const networkFaults: readonly FaultFamily[] = ['partition', 'network', 'pause'];
 const diskFaults: readonly FaultFamily[] = ['crash', 'kill', 'slowDisk'];
 
 const commonStrategies = ['outage', 'degrade', 'depose-after-response'];
-/** The attacks on the rules of each stage's guide. With all strategies, each would get too few turns. */
+/** The attacks on the rules of each stage's guide. With all strategies, each would be played too seldom. */
 const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
   elections: ['duplicate-votes'],
   replication: ['hold-responses', 'reverse-appends', 'deafen-leader'],

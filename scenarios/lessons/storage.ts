@@ -134,9 +134,9 @@ const mvcc = storageScenario(
 const putOf = ([key, value]: readonly [string, number]) =>
   ({ kind: 'put', put: { key: bytes(key), value: bytes(String(value)) } }) as const;
 
-/** Waits for a request's turn, counted from 0. */
-const untilTurn = (client: WorkloadClient, turn: number): Script =>
-  untilMs(client, storageStartMs + 1 + turn * requestMs);
+/** Waits until a request's time slot begins. Slots count from 0. */
+const untilSlot = (client: WorkloadClient, slot: number): Script =>
+  untilMs(client, storageStartMs + 1 + slot * requestMs);
 
 /** The revision that opens both accounts. */
 const openingRevision = 2;
@@ -145,17 +145,17 @@ const openingRevision = 2;
 function* audit(client: WorkloadClient): Script {
   const read = (key: string) =>
     client.etcd.call({ kind: 'range', range: { key: bytes(key), revision: openingRevision } });
-  yield* untilTurn(client, 0);
+  yield* untilSlot(client, 0);
   yield* read('a');
-  yield* untilTurn(client, 2);
+  yield* untilSlot(client, 2);
   yield* read('b');
-  yield* untilTurn(client, 3);
+  yield* untilSlot(client, 3);
   yield* client.etcd.txn({
     compare: [{ target: 'MOD', result: 'EQUAL', key: bytes('a'), mod_revision: openingRevision }],
     success: [putOf(['a', 61])],
     failure: [],
   });
-  yield* untilTurn(client, 5);
+  yield* untilSlot(client, 5);
   yield* read('b');
 }
 
@@ -163,11 +163,11 @@ function* audit(client: WorkloadClient): Script {
 function* transfer(client: WorkloadClient): Script {
   const write = (balances: Readonly<Record<string, number>>) =>
     client.etcd.txn({ compare: [], success: Object.entries(balances).map(putOf), failure: [] });
-  yield* untilTurn(client, -1);
+  yield* untilSlot(client, -1);
   yield* write({ a: 60, b: 40 });
-  yield* untilTurn(client, 1);
+  yield* untilSlot(client, 1);
   yield* write({ a: 30, b: 70 });
-  yield* untilTurn(client, 4);
+  yield* untilSlot(client, 4);
   yield* client.etcd.compact(openingRevision + 1);
 }
 

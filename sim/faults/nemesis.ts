@@ -855,11 +855,11 @@ export class Nemesis implements VerbHost {
       { how, downMs },
       { how: z.enum(['graceful', 'crash']), downMs: aDuration },
     );
-    const script = this.restartInTurn(how, downMs);
+    const script = this.restartOneByOne(how, downMs);
     yield* this.group.steps?.record('rollingRestart()', script) ?? script;
   }
 
-  private *restartInTurn(how: 'graceful' | 'crash', downMs: number): Script {
+  private *restartOneByOne(how: 'graceful' | 'crash', downMs: number): Script {
     for (const member of this.random.shuffle(this.members)) {
       if (how === 'graceful') yield* this.restartGracefully(member, downMs);
       else yield* this.bounce(member, downMs);

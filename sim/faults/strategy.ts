@@ -2,11 +2,11 @@
  * The table of a run's fault strategies, and the scheduler that plays them. A strategy is a named script that
  * injects faults and heals them. The default nemesis and the services add the rows, which are of two kinds:
  *
- *     turns         | outage | rare-moment | pause-leader | outage |------ long-outage ------|
+ *     foreground    | outage | rare-moment | pause-leader | outage |------ long-outage ------|
  *     background    |--------------------------- preemption ---------------------------------|
  *                                     ^ etcd's crash after a vote
  *
- * Strategies that take turns never see each other, and none needs to know how much time is left. When the
+ * Foreground strategies never see each other, and none needs to know how much time is left. When the
  * time is up, all of its waits time out, so that it runs to its end and heals its own faults.
  */
 import * as z from 'zod';
@@ -33,7 +33,7 @@ interface NamedStrategy {
   readonly families?: readonly string[];
 }
 
-/** A strategy that takes turns with the others. Only the default nemesis plays it. */
+/** A foreground strategy. Only the default nemesis plays these, one after another. */
 export interface TurnStrategy extends NamedStrategy {
   /** How often it is drawn, from 1 to 1,000. The built-in `outage` has 24. */
   readonly weight: number;
@@ -41,7 +41,7 @@ export interface TurnStrategy extends NamedStrategy {
   readonly needsRepetition?: true;
   /** Whether it can run now (default true). */
   applies?(): boolean;
-  /** Injects the faults of one turn, and heals them. */
+  /** Plays the strategy once: injects its faults, and heals them. */
   run(): Script;
 }
 
@@ -63,7 +63,7 @@ export interface BackgroundStrategy extends NamedStrategy {
 }
 
 const sharedFields = { name: z.string().min(1), families: z.array(z.string()).optional(), run: syncFunction };
-const turnSchema = z.strictObject({
+const foregroundSchema = z.strictObject({
   ...sharedFields,
   weight: wholeNumber(1, 1000),
   needsRepetition: z.boolean().optional(),
@@ -86,7 +86,7 @@ const rowsSchema = z.array(z.object({}));
 /** Throws UsageError for a malformed row of a service, which might otherwise never be played. */
 export function checkStrategies(rows: readonly Strategy[], subject: string): void {
   for (const [index, row] of checkInput(rowsSchema, rows, subject).entries())
-    checkInput('isDrawn' in row ? backgroundSchema : turnSchema, row, `${subject}[${index}]`);
+    checkInput('isDrawn' in row ? backgroundSchema : foregroundSchema, row, `${subject}[${index}]`);
 }
 
 /** The fields of `NemesisOptions` that select strategies. */
@@ -132,7 +132,7 @@ export class StrategyScheduler {
     return isListed && !strategies.includes(`!${name}`) && families.every((each) => faults.includes(each));
   }
 
-  /** Returns the selected strategies that take turns, in a random order that favours the heavy ones. */
+  /** Returns the selected foreground strategies, in a random order that favours the heavy ones. */
   rank(table: readonly Strategy[], random: RandomStream): TurnStrategy[] {
     const rows = table.filter((row) => 'weight' in row);
     // The draws ignore the selection, so that leaving a row out does not reorder the others.

@@ -97,7 +97,7 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
     shard.number >= 1 && shard.number <= shard.count,
     'the shard number must be between 1 and the shard count',
   );
-  const isInShard = (turn: number): boolean => turn % shard.count === shard.number - 1;
+  const isInShard = (index: number): boolean => index % shard.count === shard.number - 1;
   for (const [scenario, count] of Object.entries(plan.singleFaults ?? {}))
     for (let number = 1; number <= count; number++)
       if (isInShard(number - 1)) yield { scenario, seed: singleFaultSeed(firstSeed, number), canary: false };
@@ -136,7 +136,7 @@ function ordinaryRun(
   const countIn = (names: readonly string[]): number => names.filter((name) => name === scenario).length;
   const seed = firstSeed + round * countIn(scenarios) + countIn(scenarios.slice(0, position));
   // Short runs try more seeds in the same time. Some bugs and goals need a long run, so every few seeds get
-  // one. After the first round, a scenario with fewer turns than that still gets one in every round.
+  // one. After the first round, a scenario with fewer runs than that still gets one in every round.
   const fullEvery = round === 0 ? fullLengthEvery : Math.min(fullLengthEvery, countIn(scenarios));
   const isShort = hasShortRuns && seed % fullEvery !== 0;
   return { scenario, seed: String(seed), canary: false, ...(isShort && { isShort }) };

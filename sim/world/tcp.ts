@@ -90,16 +90,18 @@ export class TcpNetwork {
   private readonly transits = new Set<Transit>();
   private readonly unpowered = new Set<number>();
   private readonly readStreams = new Map<number, RandomStream>();
-  private turnCount = 0;
+  private connectionCount = 0;
 
   constructor(host: TcpHost) {
     this.host = host;
   }
 
-  /** Returns the listener for a new connection. Listeners that share a port take turns. */
+  /** Returns the listener for a new connection. Listeners that share a port alternate. */
   nextListenerAt(address: SocketAddress): Binding | undefined {
-    const binding = this.ports.findClosest(address).toSorted((a, b) => a.lastTurn - b.lastTurn)[0];
-    if (binding !== undefined) binding.lastTurn = ++this.turnCount;
+    const binding = this.ports
+      .findClosest(address)
+      .toSorted((a, b) => a.lastConnection - b.lastConnection)[0];
+    if (binding !== undefined) binding.lastConnection = ++this.connectionCount;
     return binding;
   }
 
@@ -367,7 +369,7 @@ export class TcpSockets {
       socket.tap = this.tapAccepted?.(socket);
       accept(socket);
     };
-    const binding: Binding = { sockets: this, accept: onAccept, lastTurn: 0 };
+    const binding: Binding = { sockets: this, accept: onAccept, lastConnection: 0 };
     if (!ports.bind(address, binding, options)) return null;
     const isLocal =
       isLoopback(options.ip ?? '::') &&

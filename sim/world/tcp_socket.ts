@@ -46,7 +46,7 @@ interface OwnedSockets {
 /** A listener, as the port table holds it. */
 export interface Binding {
   /** When it was last given a connection, as a count of all connections. */
-  lastTurn: number;
+  lastConnection: number;
   readonly sockets: OwnedSockets;
   readonly accept: (socket: TcpSocket) => void;
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { directedMutants, sourceOf, withSwitches } from '../../bench/mutants/mutants.ts';
-import { allotTurns } from '../../bench/mutants/turns.ts';
+import { allotRuns } from '../../bench/mutants/allot_runs.ts';
 
 it('each directed mutant matches exactly one place in the current code', () => {
   const lost = directedMutants().filter(({ file, original }) => sourceOf(file).split(original).length !== 2);
@@ -25,7 +25,7 @@ it('only side-effect-free code is evaluated in both versions', () => {
   );
 });
 
-it('turns go to the scenarios that find rare mutants at a low cost, and every scenario gets one', () => {
+it('runs go to the scenarios that find rare mutants at a low cost, and every scenario gets one', () => {
   const finding = (scenario: string, cost: number, ...ids: number[]) => ({
     scenario,
     cost,
@@ -38,7 +38,7 @@ it('turns go to the scenarios that find rare mutants at a low cost, and every sc
     finding('rare', 1, 2, 3),
     finding('common', 10 / 9, 1, 2),
   ];
-  expect([...allotTurns(finds, 12)]).toEqual([
+  expect([...allotRuns(finds, 12)]).toEqual([
     ['rare', 7],
     ['common', 3],
     ['slow', 1],

@@ -7,9 +7,9 @@ const ms = 1_000_000;
 /** Injects a repeating sequence of faults, each lasting a second or two, until the run ends. */
 export function scheduleFaults(cluster: SyntheticCluster, queue: EventQueue): void {
   const rota = [isolateLeader, crashFollower, badLinks, pauseOne, oneWay];
-  let turn = 0;
+  let played = 0;
   const next = (): void => {
-    rota[turn++ % rota.length]?.(cluster, queue);
+    rota[played++ % rota.length]?.(cluster, queue);
     queue.after((3800 + cluster.random(900)) * ms, next);
   };
   queue.after(2300 * ms, next);

@@ -222,16 +222,16 @@ export const noLeader: GoalView = {
 // --- Leases and the lock
 
 /** A time range in which a client works, because it has taken the lock. */
-interface Turn {
+interface WorkPeriod {
   readonly lane: LaneId;
   readonly fromNs: number;
   /** Infinity if the client is still at work at the end of the run. */
   readonly toNs: number;
 }
 
-/** Returns the turns that had begun by `atNs`, in that order. A client logs the start and the end of each. */
-function turnsBy({ clients, logs, trace }: RunModel, atNs: number): Turn[] {
-  const turns = clients.flatMap(({ id: lane }) => {
+/** Returns the work periods that had begun by `atNs`, in that order. A client logs the start and the end of each. */
+function workPeriodsBy({ clients, logs, trace }: RunModel, atNs: number): WorkPeriod[] {
+  const periods = clients.flatMap(({ id: lane }) => {
     const timesOf = (topic: string): number[] =>
       [...(logs.get(lane)?.refs ?? [])]
         .filter((event) => parseClientLog(trace.text(event, 0))?.topic === topic)
@@ -239,7 +239,7 @@ function turnsBy({ clients, logs, trace }: RunModel, atNs: number): Turn[] {
     const ends = timesOf('stops-working');
     return timesOf('starts-working').map((fromNs, at) => ({ lane, fromNs, toNs: ends[at] ?? Infinity }));
   });
-  return turns.filter(({ fromNs }) => fromNs <= atNs).toSorted((a, b) => a.fromNs - b.fromNs);
+  return periods.filter(({ fromNs }) => fromNs <= atNs).toSorted((a, b) => a.fromNs - b.fromNs);
 }
 
 /** Describes a client's latest lease, as the member that has the newest data and times the leases sees it. */
@@ -279,11 +279,11 @@ function leaseCard(
 export const twoHolders: GoalView = {
   focus: { subjects: [] },
   pictureAt(model, atNs) {
-    const turns = turnsBy(model, atNs);
-    const current = turns.filter(({ toNs }) => toNs > atNs);
+    const periods = workPeriodsBy(model, atNs);
+    const current = periods.filter(({ toNs }) => toNs > atNs);
     const [first, second] = current.map(({ lane }) => nameOf(model, lane));
     const sinceNs = current[1]?.fromNs;
-    const barsOf = ({ fromNs, toNs }: Turn): GoalBar[] => {
+    const barsOf = ({ fromNs, toNs }: WorkPeriod): GoalBar[] => {
       const [label, endNs] = [t`holds the lock`, Math.min(atNs, toNs)];
       const splitNs = Math.min(endNs, sinceNs ?? Infinity);
       const alone: GoalBar = { fromNs, toNs: splitNs, label, tone: 'usual' };
@@ -292,7 +292,7 @@ export const twoHolders: GoalView = {
     };
     const rows = model.clients.map(({ id, name }) => ({
       name,
-      bars: turns.filter(({ lane }) => lane === id).flatMap(barsOf),
+      bars: periods.filter(({ lane }) => lane === id).flatMap(barsOf),
     }));
     const cards = model.clients.map(({ id }) => {
       const isHolder = current.some(({ lane }) => lane === id);
@@ -308,7 +308,7 @@ export const twoHolders: GoalView = {
     return { title, rows, cards: new Map(cards), shaded };
   },
   explain(model, { atNs }) {
-    const [first, second] = turnsBy(model, atNs).slice(-2) as [Turn, Turn];
+    const [first, second] = workPeriodsBy(model, atNs).slice(-2) as [WorkPeriod, WorkPeriod];
     const [one, two] = [first, second].map(({ lane }) => nameOf(model, lane));
     // The recovery phase, which starts with a repair, is no part of the attempt.
     const repairNs = model.flags.find((flag) => flag.kind === 'repair' && flag.atNs > atNs)?.atNs ?? Infinity;
@@ -328,7 +328,7 @@ export const twoHolders: GoalView = {
     };
   },
   describeHolding(model, endNs) {
-    const last = turnsBy(model, endNs).at(-1);
+    const last = workPeriodsBy(model, endNs).at(-1);
     return last === undefined
       ? t`No client took the lock.`
       : t`${nameOf(model, last.lane)} was the last to take the lock, at ${seconds(last.fromNs)}. The clients never worked at once.`;

@@ -175,7 +175,7 @@ function attachScrolling(timeline: Timeline): void {
 }
 
 /**
- * Whether a turn of the wheel scrolls the lanes. It zooms instead if they all fit, or with Ctrl or Command. A
+ * Whether a wheel event scrolls the lanes. It zooms instead if they all fit, or with Ctrl or Command. A
  * pinch on a touchpad arrives as the wheel with Ctrl.
  */
 function isScrollWheel({ rows, height }: Timeline, event: Event): boolean {
@@ -183,7 +183,7 @@ function isScrollWheel({ rows, height }: Timeline, event: Event): boolean {
   return rows.height > height && !event.ctrlKey && !event.metaKey;
 }
 
-/** Returns the distance of a turn of the wheel. A browser may report it in pixels, lines or pages. */
+/** Returns the distance of a wheel event. A browser may report it in pixels, lines or pages. */
 function wheelPixels({ deltaY, deltaMode }: WheelEvent): number {
   return deltaY * ([1, 25, 500][deltaMode] ?? 1);
 }

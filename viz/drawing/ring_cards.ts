@@ -142,7 +142,7 @@ function placeCost(
   if (!isInRow && chips.some((box) => overlaps(room, box))) return Infinity;
   if (others.some((other) => overlaps(room, other.card))) return Infinity;
   const isInside = (one: Point, at: number): boolean =>
-    turn(one, machines[(at + 1) % machines.length] as Point, centre) > 0;
+    crossProduct(one, machines[(at + 1) % machines.length] as Point, centre) > 0;
   if (machines.length > 2 && machines.every(isInside)) cost += misleadingCost;
   if (machines.includes(machine) && machines.some((each) => distanceToBox(each, card) - reach < distance))
     cost += misleadingCost;
@@ -177,10 +177,11 @@ export function distanceToLine({ x, y }: Point, a: Point, b: Point): number {
   return Math.hypot(x - a.x - share * dx, y - a.y - share * dy);
 }
 
-const turn = (a: Point, b: Point, c: Point): number => (b.x - a.x) * (c.y - a.y) - (b.y - a.y) * (c.x - a.x);
+const crossProduct = (a: Point, b: Point, c: Point): number =>
+  (b.x - a.x) * (c.y - a.y) - (b.y - a.y) * (c.x - a.x);
 
 const intersect = (a: Point, b: Point, c: Point, d: Point): boolean =>
-  turn(a, b, c) * turn(a, b, d) < 0 && turn(c, d, a) * turn(c, d, b) < 0;
+  crossProduct(a, b, c) * crossProduct(a, b, d) < 0 && crossProduct(c, d, a) * crossProduct(c, d, b) < 0;
 
 /** Whether a line segment passes through a box. If it does, it crosses one of the diagonals. */
 const crosses = (a: Point, b: Point, { x, y, width, height }: Box): boolean =>

@@ -210,7 +210,7 @@ export class Session {
     this.emit('inside');
   }
 
-  turnToViolation(at: number): void {
+  selectViolation(at: number): void {
     this.violation = at;
     this.emit('violation');
   }

@@ -171,14 +171,14 @@ export class Timeline {
     );
     this.drawAxis(scale, ticks);
     this.drawOverlay();
-    if (!this.painted && this.session.model.trace.length >= manyEvents) void this.drawInTurns(this.frame);
+    if (!this.painted && this.session.model.trace.length >= manyEvents) void this.drawInPieces(this.frame);
     else {
       drawFrame(this.frame);
       this.markPainted();
     }
   }
 
-  private async drawInTurns(frame: Frame): Promise<void> {
+  private async drawInPieces(frame: Frame): Promise<void> {
     const steps = drawInSteps(frame, pieceMs);
     do {
       // oxlint-disable-next-line no-await-in-loop

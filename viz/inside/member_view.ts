@@ -70,7 +70,7 @@ export class MemberView {
   /** Returns what a lesson wants to stand out at a step. It does not apply to forks. */
   private emphasisAt: ((index: number) => Emphasis) | undefined;
   /** Counts the user's and the lesson's commands, so that each one cancels playback and earlier loads. */
-  private turn = 0;
+  private commandNumber = 0;
   private isPlaying = false;
 
   /** In a lesson, the view has no request buttons, and leaves the explanations to the lesson's text. */
@@ -136,9 +136,13 @@ export class MemberView {
    * Plays to the last step, `speed` times as fast as usual. Resolves when playback ends or is interrupted.
    */
   async play(speed = 1): Promise<void> {
-    const turn = this.stop();
+    const commandNumber = this.stop();
     this.setPlaying(true);
-    while (turn === this.turn && this.position !== null && this.position.index < this.lastIndex) {
+    while (
+      commandNumber === this.commandNumber &&
+      this.position !== null &&
+      this.position.index < this.lastIndex
+    ) {
       if (!this.element.isConnected) break;
       this.show({ ...this.position, index: this.position.index + 1 }, true);
       const { recording, index } = this.position;
@@ -147,7 +151,7 @@ export class MemberView {
       // oxlint-disable-next-line no-await-in-loop -- the steps are shown one after another
       await new Promise((resolve) => setTimeout(resolve, restMs / speed));
     }
-    if (turn === this.turn) this.setPlaying(false);
+    if (commandNumber === this.commandNumber) this.setPlaying(false);
   }
 
   private get lastIndex(): number {
@@ -158,7 +162,7 @@ export class MemberView {
   /** Ends playback, and returns the number of the command that begins now. */
   private stop(): number {
     this.setPlaying(false);
-    return ++this.turn;
+    return ++this.commandNumber;
   }
 
   private setPlaying(isPlaying: boolean): void {
@@ -246,11 +250,11 @@ export class MemberView {
     find: (steps: readonly MemberStep[]) => number,
     parent: ViewPosition | null = null,
   ): Promise<boolean> {
-    const turn = this.stop();
+    const commandNumber = this.stop();
     this.element.ariaBusy = 'true';
     try {
       const recorded = await record(request);
-      if (turn !== this.turn) return false;
+      if (commandNumber !== this.commandNumber) return false;
       if (parent !== null) this.parents.push(parent);
       const position = { ...recorded, index: Math.max(0, find(recorded.recording.steps)) };
       this.show(position, parent !== null);
@@ -258,7 +262,7 @@ export class MemberView {
         each.setAttribute('aria-pressed', String(at + 1 === recorded.recording.member));
       return true;
     } catch (error) {
-      if (turn === this.turn) this.showError(error);
+      if (commandNumber === this.commandNumber) this.showError(error);
       return false;
     } finally {
       this.element.ariaBusy = null;
@@ -274,8 +278,8 @@ export class MemberView {
       return found < 0 ? Math.min(parent.index, steps.length - 1) : found;
     };
     if (!(await this.load(request, find, parent)) || prefersReducedMotion()) return;
-    const { turn } = this;
-    setTimeout(() => turn === this.turn && void this.play(), stepMs);
+    const { commandNumber } = this;
+    setTimeout(() => commandNumber === this.commandNumber && void this.play(), stepMs);
   }
 
   private async cutPower(): Promise<void> {

@@ -470,6 +470,6 @@ export function runCommand({ scenario, seed, bugs, durationMs }: Lesson['runs'][
  * the order is stable but does not reveal the correct choice.
  */
 export function choiceOrder({ title, question: { choices } }: LessonStep): number[] {
-  const turn = title.split('').reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 65_521, 0);
-  return choices.map((_, place) => (place + turn) % choices.length);
+  const rotation = title.split('').reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 65_521, 0);
+  return choices.map((_, place) => (place + rotation) % choices.length);
 }

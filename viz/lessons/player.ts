@@ -456,8 +456,8 @@ class LessonPanel {
     const all = (selector: string) => this.element.querySelectorAll<HTMLElement>(selector);
     let target = all('.choice')[letterOf(event)];
     if (key === 'ArrowRight' || key === 'PageDown')
-      target = all('.lesson-show, .lesson-turn > :last-child')[0];
-    if (key === 'ArrowLeft' || key === 'PageUp') target = all('.lesson-turn > :first-child')[0];
+      target = all('.lesson-show, .lesson-nav > :last-child')[0];
+    if (key === 'ArrowLeft' || key === 'PageUp') target = all('.lesson-nav > :first-child')[0];
     if (target === undefined || event.ctrlKey || event.metaKey || event.altKey) return;
     event.preventDefault();
     event.stopPropagation();
@@ -548,7 +548,7 @@ class LessonPanel {
       h('p', { class: 'quiet' }, t`Each change runs the simulation again, in your browser.`),
       h(
         'div',
-        { class: 'lesson-turn' },
+        { class: 'lesson-nav' },
         h('button', { type: 'button', class: 'plain', onclick }, t`\u2190 Back to the lesson`),
       ),
     ];
@@ -584,7 +584,7 @@ class LessonPanel {
       place.isPlaying === true
         ? h('p', { class: 'lesson-waits', role: 'status' }, t`Watch what happens \u2026`)
         : null,
-      this.turn(place),
+      this.navigation(place),
     ];
   }
 
@@ -612,13 +612,13 @@ class LessonPanel {
     );
   }
 
-  private turn({ step, chosen, arrived, isPlaying = false }: LessonPosition): HTMLElement {
+  private navigation({ step, chosen, arrived, isPlaying = false }: LessonPosition): HTMLElement {
     const { goTo, choose, skip } = this.actions;
     const isAnswered = chosen !== null && !isPlaying;
     const last = step === this.lesson.steps.length - 1;
     return h(
       'div',
-      { class: 'lesson-turn' },
+      { class: 'lesson-nav' },
       h(
         'button',
         { type: 'button', class: 'plain', disabled: step === 0, onclick: () => goTo(step - 1) },
@@ -685,7 +685,7 @@ class LessonPanel {
       this.actions.answered().includes(true) ? this.startOver() : null,
       h(
         'div',
-        { class: 'lesson-turn' },
+        { class: 'lesson-nav' },
         h(
           'button',
           { type: 'button', class: 'plain', onclick: () => this.actions.goTo(lesson.steps.length - 1) },

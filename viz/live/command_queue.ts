@@ -1,7 +1,7 @@
 /**
  * Carries out the user's commands to a live run one after another. Each starts from the moment that the
  * previous one has left on the stage, so quick commands give the same run as slow ones. That includes Back
- * and Forward, which wait for their turn, and a reload, after which the remaining commands follow.
+ * and Forward, which wait in the queue, and a reload, after which the remaining commands follow.
  */
 import { handoverToPage, type LiveSnapshot, offerHandover, runOfPage } from './handover.ts';
 import type { LiveCommand } from './command_types.ts';

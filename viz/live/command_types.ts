@@ -9,7 +9,7 @@ export type UserAction =
   | {
       readonly kind: 'act';
       readonly actions: readonly FaultAction[];
-      /** The menu entry behind the actions. It is read again in its turn, because the menu may be older. */
+      /** The menu entry behind the actions. It is read again at execution, because the menu may be older. */
       readonly entry?: MenuEntry | undefined;
       /** Whether the run then advances until the request has its response. */
       readonly awaitsResponse?: boolean;
@@ -19,7 +19,7 @@ export type UserAction =
 /** A command is plain data, so that it survives a reload. */
 export type LiveCommand =
   | StageMove
-  /** `atNs` is null for the moment that is shown when its turn comes. */
+  /** `atNs` is null for the moment that is shown when the command is executed. */
   | (UserAction & { readonly atNs: number | null })
   | { readonly kind: 'play'; readonly toNs: number; readonly stop: LiveStop }
   | { readonly kind: 'traverse'; readonly delta: number };

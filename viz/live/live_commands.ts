@@ -1,4 +1,4 @@
-/** Carries out each command to a live run in its turn (command_queue.ts). */
+/** Carries out the commands to a live run one after another (command_queue.ts). */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { Session } from '../drawing/session.ts';

@@ -36,11 +36,11 @@ const usualSpeed = 0.25;
  * The maximum elapsed wall time that one animation frame converts to virtual time. This keeps the run from
  * jumping ahead, for example after the computer sleeps.
  */
-const turnMsMax = 200;
+const frameMsMax = 200;
 
 /** Returns the virtual time to advance to after `elapsedMs` of wall time. */
 export function nextNs(nowNs: number, elapsedMs: number, speed: number): number {
-  return nowNs + Math.max(1, Math.round(Math.min(elapsedMs, turnMsMax) * speed * 1e6));
+  return nowNs + Math.max(1, Math.round(Math.min(elapsedMs, frameMsMax) * speed * 1e6));
 }
 
 /** The largest fraction of wall time to spend on rebuilding the viewer's model from the trace. */
@@ -104,11 +104,11 @@ export class LiveRun {
   private trace = new GrowingTrace();
   private views = new ViewHistory();
   private last: LiveState;
-  private lastTurnMs = 0;
+  private lastFrameMs = 0;
   private redrawnMs = 0;
   private pauseMs = 0;
   private stale = false;
-  /** The end of the last task, and the number of tasks that have not ended. See `inTurn`. */
+  /** The end of the last task, and the number of tasks that have not ended. See `enqueue`. */
   private queue: Promise<unknown> = Promise.resolve();
   private tasks = 0;
   private readonly listeners = new Set<(change: LiveChange) => void>();
@@ -174,9 +174,9 @@ export class LiveRun {
   go(): void {
     if (this.running || this.over) return;
     this.running = true;
-    this.lastTurnMs = performance.now();
+    this.lastFrameMs = performance.now();
     this.emit('state');
-    requestAnimationFrame(() => this.turn());
+    requestAnimationFrame(() => this.onFrame());
   }
 
   pause(): void {
@@ -196,15 +196,15 @@ export class LiveRun {
    * Advances the run in proportion to the wall time since its previous advance. This is called once per
    * animation frame, so the run does not advance in a hidden tab.
    */
-  private turn(): void {
+  private onFrame(): void {
     if (!this.running) return;
-    requestAnimationFrame(() => this.turn());
+    requestAnimationFrame(() => this.onFrame());
     if (this.isSimulating) return;
     const nowMs = performance.now();
-    const toNs = nextNs(this.nowNs, nowMs - this.lastTurnMs, this.speed);
-    this.lastTurnMs = nowMs;
+    const toNs = nextNs(this.nowNs, nowMs - this.lastFrameMs, this.speed);
+    this.lastFrameMs = nowMs;
     if (isUserChoosing()) return;
-    void this.inTurn(async () => {
+    void this.enqueue(async () => {
       await this.send({ type: 'advance', toNs });
       if (!this.running || performance.now() >= this.redrawnMs + this.pauseMs) this.redraw();
       if (!this.running) this.emit('state');
@@ -212,16 +212,16 @@ export class LiveRun {
   }
 
   /** Runs a task once the earlier ones have ended, so that none sees the run go back in time. */
-  private inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
+  private enqueue<Result>(task: () => Promise<Result>): Promise<Result> {
     this.tasks++;
     const result = this.queue.then(task).finally(() => this.tasks--);
     this.queue = result.catch(() => undefined);
     return result;
   }
 
-  /** Like `inTurn`, and then shows the new state. */
+  /** Like `enqueue`, and then shows the new state. */
   private change<Result>(task: () => Promise<Result>): Promise<Result> {
-    return this.inTurn(async () => {
+    return this.enqueue(async () => {
       const result = await task();
       this.redraw();
       this.emit('state');
@@ -315,7 +315,7 @@ export class LiveRun {
 
   /** Advances to the end of the workload. */
   async toEnd(): Promise<void> {
-    await this.inTurn(() => this.send({ type: 'advance', toNs: Number.MAX_SAFE_INTEGER }));
+    await this.enqueue(() => this.send({ type: 'advance', toNs: Number.MAX_SAFE_INTEGER }));
     if (this.errorMessage !== '') throw new Error(this.errorMessage);
   }
 

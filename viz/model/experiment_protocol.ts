@@ -87,8 +87,8 @@ export interface CompactionOutcome {
   readonly readable: readonly number[];
 }
 
-/** A client's turn with the lock, in which it writes once without fencing and once with it. */
-export interface LockTurn {
+/** A client's time with the lock, in which it writes once without fencing and once with it. */
+export interface LockHold {
   readonly lockedMs: number;
   readonly token: number;
   readonly plainWriteMs: number;
@@ -97,8 +97,8 @@ export interface LockTurn {
 }
 
 export interface LockPauseOutcome {
-  readonly first: LockTurn;
-  readonly second: LockTurn;
+  readonly first: LockHold;
+  readonly second: LockHold;
   /** When the first client was paused, when it resumed, and when it had finished its work. */
   readonly pausedMs: number;
   readonly resumedMs: number;

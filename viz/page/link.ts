@@ -131,7 +131,7 @@ export function restoreView(params: URLSearchParams, session: Session): void {
   let violation = -1;
   if (verdict.violations.length === 0) values.refuse('violation', t`this run has no violation`);
   else violation = (values.whole('violation', 1, verdict.violations.length) ?? 0) - 1;
-  if (violation !== session.violation) session.turnToViolation(violation);
+  if (violation !== session.violation) session.selectViolation(violation);
   if (session.cone !== null) session.showCone(null);
   session.select(event);
   if (event < 0) values.refuse('cone', t`it needs ${'&sel'}`);

@@ -533,19 +533,19 @@ export class Stage {
     this.go.textContent = isPlaying ? t`Pause` : t`Play`;
     cancelAnimationFrame(this.frame);
     if (isPlaying && this.host.live === null && this.atNs >= this.endNs) this.atNs = this.startNs;
-    this.turn(performance.now());
+    this.onFrame(performance.now());
     if (!isPlaying) this.host.live?.rest();
     if (!isPlaying && this.atNs >= this.endNs) this.arrive();
   }
 
-  private turn(lastMs: number): void {
+  private onFrame(lastMs: number): void {
     this.draw();
     if (!this.isPlaying || !this.element.isConnected) return;
     this.frame = requestAnimationFrame((nowMs) => {
       const { live, position } = this.host;
-      if (this.isPressed || position.isHeld || isUserChoosing()) return this.turn(nowMs);
+      if (this.isPressed || position.isHeld || isUserChoosing()) return this.onFrame(nowMs);
       // The time that a live run takes to simulate counts towards the next frame.
-      if (live?.isBusy === true) return this.turn(lastMs);
+      if (live?.isBusy === true) return this.onFrame(lastMs);
       const elapsedMs = Math.max(0, Math.min(100, nowMs - lastMs)) * Number(this.speed.value) * this.hurry;
       const { model } = this.looking;
       const toNs = advancePlayback(model, this.atNs, elapsedMs, this.plain);
@@ -554,7 +554,7 @@ export class Stage {
         this.atNs = Math.min(this.endNs, toNs);
         if (this.atNs >= this.endNs) return this.play(false);
       }
-      this.turn(nowMs);
+      this.onFrame(nowMs);
     });
   }
 

@@ -23,7 +23,7 @@ const calmStepMs = 500;
  * The maximum elapsed wall time that one playback tick converts to virtual time. This keeps playback from
  * jumping ahead, for example after the computer sleeps.
  */
-const turnMsMax = 200;
+const frameMsMax = 200;
 
 interface TransportActions {
   /** Selects the next or previous event. */
@@ -53,7 +53,7 @@ export class TransportBar {
    * selection by the user does.
    */
   private moving = false;
-  private turnedMs = 0;
+  private lastFrameMs = 0;
 
   constructor(session: Session, actions: TransportActions) {
     this.session = session;
@@ -107,7 +107,7 @@ export class TransportBar {
   private play(): void {
     this.playing = true;
     this.playhead.begin();
-    this.turnedMs = performance.now();
+    this.lastFrameMs = performance.now();
     this.render();
     this.next();
   }
@@ -124,16 +124,16 @@ export class TransportBar {
   }
 
   private next(): void {
-    if (isCalm()) setTimeout(() => this.turn(), calmStepMs);
-    else requestAnimationFrame(() => this.turn());
+    if (isCalm()) setTimeout(() => this.onFrame(), calmStepMs);
+    else requestAnimationFrame(() => this.onFrame());
   }
 
-  private turn(): void {
+  private onFrame(): void {
     if (!this.playing) return;
     const nowMs = performance.now();
     const calm = isCalm();
-    const elapsedMs = Math.min(calm ? 2 * calmStepMs : turnMsMax, nowMs - this.turnedMs);
-    this.turnedMs = nowMs;
+    const elapsedMs = Math.min(calm ? 2 * calmStepMs : frameMsMax, nowMs - this.lastFrameMs);
+    this.lastFrameMs = nowMs;
     this.moving = true;
     const came = this.playhead.advance(elapsedMs, !calm);
     this.moving = false;
@@ -141,7 +141,7 @@ export class TransportBar {
     this.stop();
     if (came === 'end') this.actions.announce(t`The end of the run`);
     else {
-      this.session.turnToViolation(came.violation);
+      this.session.selectViolation(came.violation);
       const broken = this.session.model.info.verdict.violations[came.violation];
       this.actions.announce(t`Stopped at a violation of ${broken?.id ?? ''}: ${translatedMessage(broken)}`);
     }

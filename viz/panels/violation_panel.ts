@@ -32,7 +32,7 @@ export function violationPanel(session: Session, reportHref: string): HTMLElemen
   });
   render();
   const show = (offset: number): void => showViolation(session, (at() + offset + length) % length);
-  const turn = (label: string, sign: string, offset: number): HTMLElement =>
+  const pagerButton = (label: string, sign: string, offset: number): HTMLElement =>
     h('button', { type: 'button', class: 'plain', 'aria-label': label, onclick: () => show(offset) }, sign);
   return h(
     'section',
@@ -43,10 +43,10 @@ export function violationPanel(session: Session, reportHref: string): HTMLElemen
       ? null
       : h(
           'div',
-          { class: 'turner' },
-          turn(t`previous violation`, '\u2039', -1),
+          { class: 'violation-pager' },
+          pagerButton(t`previous violation`, '\u2039', -1),
           position,
-          turn(t`next violation`, '\u203a', 1),
+          pagerButton(t`next violation`, '\u203a', 1),
         ),
     explanation === undefined && !isTestRun(session.model.info)
       ? null
@@ -113,7 +113,7 @@ export function showViolation(session: Session, at: number): void {
   const { model } = session;
   const violation = model.info.verdict.violations[at];
   if (violation === undefined) return;
-  session.turnToViolation(at);
+  session.selectViolation(at);
   const concerned = violation.operations
     .map((id) => model.operations.byId(id))
     .filter((operation) => operation !== undefined);

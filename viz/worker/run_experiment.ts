@@ -25,7 +25,7 @@ import type {
   ExperimentName,
   ExperimentOutcomes,
   ExperimentSettings,
-  LockTurn,
+  LockHold,
   PowerCutOutcome,
 } from '../model/experiment_protocol.ts';
 import type { RevisionView } from '../model/member_recording.ts';
@@ -136,7 +136,7 @@ const observers: Observers = {
     };
     const loggedMs = (client: string, topic: string): number =>
       logged(client, topic).atMs - experimentStartMs;
-    const turnOf = (client: string): LockTurn => ({
+    const holdOf = (client: string): LockHold => ({
       lockedMs: loggedMs(client, 'locked'),
       token: Number(logged(client, 'locked')['token']),
       plainWriteMs: loggedMs(client, 'plain-write'),
@@ -144,8 +144,8 @@ const observers: Observers = {
       isFencedOut: logged(client, 'fenced-write')['isAccepted'] === false,
     });
     return {
-      first: turnOf('c1'),
-      second: turnOf('c2'),
+      first: holdOf('c1'),
+      second: holdOf('c2'),
       pausedMs: loggedMs('c1', 'paused'),
       resumedMs: loggedMs('c1', 'resumed'),
       finishedMs: loggedMs('c1', 'finished'),

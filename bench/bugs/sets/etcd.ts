@@ -9,7 +9,7 @@ import { knownIssues } from '../../../sim/services/etcd/upstream/known_issues.ts
 import { writeCheckout } from '../scoreboard/checkout.ts';
 import { rows } from '../scoreboard/rows.ts';
 import { newPath } from '../../speed/verdict/measure.ts';
-import { type BugCase, type BugSet, inTurn, isViolation, MissingToolError } from '../case.ts';
+import { type BugCase, type BugSet, roundRobin, isViolation, MissingToolError } from '../case.ts';
 
 export const known: BugSet = {
   description: "the bugs that detcd's etcd can inject, in the scenarios that suit each",
@@ -23,7 +23,7 @@ export const known: BugSet = {
           buggy: simulate({ bugs: [bug.id], runMsMax: 120_000 }),
           fixed: simulate({}),
           isExpected: ({ id }) => isCaught(bug, [id]),
-          plan: inTurn(scenariosToSearch(script), from),
+          plan: roundRobin(scenariosToSearch(script), from),
         }),
       };
     }),
@@ -52,7 +52,7 @@ export const upstream: BugSet = {
             isViolation(failure) &&
             properties.includes(failure.id) &&
             (subject === undefined || failure.subject?.kind === subject),
-          plan: inTurn([scenario], from),
+          plan: roundRobin([scenario], from),
         };
       },
     })),

@@ -19,7 +19,7 @@ import {
   type Bug,
   type BugSet,
   type CaseContext,
-  inTurn,
+  roundRobin,
   type PlannedRun,
   shared,
   type Variant,
@@ -60,7 +60,7 @@ export const mutants: BugSet = {
           plan:
             prefix === undefined
               ? await defaultSwarmOf(unmutated, from)
-              : inTurn(scenarioNames(prefix), from),
+              : roundRobin(scenarioNames(prefix), from),
         };
       },
     })),

@@ -48,15 +48,15 @@ const olderPaths = {
 export const pathIn = (checkout: string, path: keyof typeof olderPaths) =>
   join(checkout, existsSync(join(checkout, path)) ? path : olderPaths[path]);
 
-/** Measures each checkout in turn. The order depends on `turn`, so that neither always goes first. */
+/** Measures each checkout in turn. An odd `position` reverses the order, so that neither always goes first. */
 export async function alternate<T>(
   checkouts: string[],
-  turn: number,
+  position: number,
   work: (checkout: string, index: number) => Promise<T>,
 ) {
   const results: T[] = [];
   const order = [...checkouts.entries()];
-  for (const [index, checkout] of turn % 2 === 0 ? order : order.reverse())
+  for (const [index, checkout] of position % 2 === 0 ? order : order.reverse())
     results[index] = await work(checkout, index);
   return results;
 }

@@ -129,8 +129,8 @@ if (options.help) {
 const { against, out } = options;
 const checkouts = against === undefined ? [root] : [root, checkoutOf(against)];
 const results = [];
-for (const [turn, row] of options.chosen.entries()) {
-  const [now, before] = await alternate(checkouts, turn, (checkout, side) =>
+for (const [position, row] of options.chosen.entries()) {
+  const [now, before] = await alternate(checkouts, position, (checkout, side) =>
     measureRow(row, checkout, side === 0 ? row.name : `before: ${row.name}`),
   );
   results.push({ name: row.name, now, before });

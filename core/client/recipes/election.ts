@@ -16,7 +16,7 @@ import {
   leftMs,
   refusedPauseMs,
 } from './attempt.ts';
-import { joinWaitQueue, leaveWaitQueue, ownedBy, type Ownership, waitForTurn } from './lock.ts';
+import { joinWaitQueue, leaveWaitQueue, ownedBy, type Ownership, waitUntilFirst } from './lock.ts';
 import type { Session } from './session.ts';
 
 /**
@@ -49,7 +49,7 @@ export class Election {
       const changed = yield* this.proclaim(place, value);
       if (changed.status !== 'ok') return changed;
     }
-    return yield* waitForTurn(session, prefix, place, untilNs);
+    return yield* waitUntilFirst(session, prefix, place, untilNs);
   }
 
   /**

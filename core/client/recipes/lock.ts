@@ -91,7 +91,7 @@ const withdrawTimeoutMs = 3000;
  * Waits until the session's entry (`place`) is first in the wait queue. Leaves the queue on a timeout or an
  * error.
  */
-export function* waitForTurn(
+export function* waitUntilFirst(
   session: Session,
   prefix: ByteString,
   place: WaitQueueEntry,
@@ -190,7 +190,7 @@ export class Mutex {
     const untilNs = yield* deadlineNs(session.client, timeoutMs);
     const joined = yield* joinWaitQueue(session, prefix, emptyByteString, untilNs);
     if (joined.status !== 'ok') return joined;
-    return yield* waitForTurn(session, prefix, joined.value, untilNs);
+    return yield* waitUntilFirst(session, prefix, joined.value, untilNs);
   }
 
   /**

@@ -39,7 +39,7 @@ export interface BackupSource {
    * Runs `work` on the backend while the member is not handling another event. Rejects with RequestFailure if
    * the member has stopped.
    */
-  turn<Result>(work: (backend: Backend) => Result): Promise<Result>;
+  withBackend<Result>(work: (backend: Backend) => Result): Promise<Result>;
 }
 
 /** The inode and newest meta page of the database file. */
@@ -84,7 +84,7 @@ export class Backup {
    */
   static async open(source: BackupSource): Promise<Backup> {
     for (;;) {
-      const start = await source.turn((backend): BackupStart => {
+      const start = await source.withBackend((backend): BackupStart => {
         backend.commit();
         return { view: backend.read(), ...inspectPath(source.path) };
       });
@@ -124,7 +124,7 @@ async function fileWithCommit(source: BackupSource, start: BackupStart): Promise
   let file: FileHandle | null = null;
   try {
     for (;;) {
-      const { inode, meta, settled } = await source.turn((backend) => ({
+      const { inode, meta, settled } = await source.withBackend((backend) => ({
         ...inspectPath(source.path),
         settled: backend.settled,
       }));

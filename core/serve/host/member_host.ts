@@ -360,11 +360,11 @@ export class MemberHost {
 
   /** Opens a backup of the current state. Rejects with RequestFailure if the token lacks permission. */
   async backup(token: ByteString | undefined): Promise<Backup> {
-    const refusal = await this.turn((state) => backupRefusal(state, token, this.clock.nowNs()));
+    const refusal = await this.withState((state) => backupRefusal(state, token, this.clock.nowNs()));
     if (refusal !== null) throw new RequestFailure(refusal);
     return Backup.open({
       path: join(this.parts.directory, dbPath),
-      turn: (work) => this.turn(({ backend }) => work(backend)),
+      withBackend: (work) => this.withState(({ backend }) => work(backend)),
     });
   }
 
@@ -372,7 +372,7 @@ export class MemberHost {
    * Runs `work` on the member's state through the input queue, so that it never interrupts another input.
    * Rejects with RequestFailure if the member is not ready or has stopped.
    */
-  private turn<Result>(work: (state: MemberState) => Result): Promise<Result> {
+  private withState<Result>(work: (state: MemberState) => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.inputs.put(() => {
         const { state } = this;
@@ -497,7 +497,7 @@ export class InputQueue {
   }
 }
 
-const responsesPerTurn = 4;
+const responsesPerIteration = 4;
 const queuedResponseBytesMax = 4096;
 
 /**
@@ -510,25 +510,25 @@ function mayWait(response: ClientResponse): boolean {
 }
 
 /**
- * Paces small key-value responses, releasing a few per event loop turn.
+ * Paces small key-value responses, releasing a few per event loop iteration.
  *
- * One sync completes many writes at once, and Node sends nothing until the turn ends. Without this queue, all
+ * One sync completes many writes at once, and Node sends nothing until the iteration ends. Without this queue, all
  * clients would get their responses together and send their next requests together. The clients and the
  * member would then alternate instead of working in parallel.
  *
- * A response that has waited for `sliceMs` is released in the next turn regardless of the limit.
+ * A response that has waited for `sliceMs` is released in the next iteration regardless of the limit.
  */
 export class ResponseQueue {
   private readonly waiting: { readonly reply: () => void; readonly sinceMs: number }[] = [];
-  private countInTurn = 0;
+  private countInIteration = 0;
 
   /**
-   * Delivers the response now if this event loop turn has room or the response must not wait (`mayWait`).
+   * Delivers the response now if this event loop iteration has room or the response must not wait (`mayWait`).
    * Otherwise queues it. `deliver` must not throw.
    */
   put(response: ClientResponse, deliver: (response: ClientResponse) => void): void {
     const reply = (): void => deliver(response);
-    const hasRoom = this.countInTurn < responsesPerTurn && this.waiting.length === 0;
+    const hasRoom = this.countInIteration < responsesPerIteration && this.waiting.length === 0;
     if (hasRoom || !mayWait(response)) this.release(reply);
     else this.waiting.push({ reply, sinceMs: performance.now() });
   }
@@ -539,15 +539,16 @@ export class ResponseQueue {
   }
 
   private release(reply: () => void): void {
-    if (this.countInTurn++ === 0) asMember(() => setImmediate(() => this.nextTurn()));
+    if (this.countInIteration++ === 0) asMember(() => setImmediate(() => this.nextIteration()));
     reply();
   }
 
-  private nextTurn(): void {
-    this.countInTurn = 0;
+  private nextIteration(): void {
+    this.countInIteration = 0;
     const dueMs = performance.now() - sliceMs;
     const overdue = this.waiting.findLastIndex(({ sinceMs }) => sinceMs <= dueMs) + 1;
-    for (const { reply } of this.waiting.splice(0, Math.max(responsesPerTurn, overdue))) this.release(reply);
+    for (const { reply } of this.waiting.splice(0, Math.max(responsesPerIteration, overdue)))
+      this.release(reply);
   }
 }
 

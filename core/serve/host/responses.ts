@@ -1,7 +1,7 @@
 /**
  * Sends large responses without starving other clients. Each gRPC call and HTTP response has a
  * `ResponseWriter`, which encodes only as fast as its client reads. A member's writers share one
- * `ResponseScheduler`, which bounds their total work per event loop turn.
+ * `ResponseScheduler`, which bounds their total work per event loop iteration.
  *
  * Work is counted in bytes, never in time, because simulated members run this code too.
  */
@@ -10,7 +10,7 @@ import { estimateBytes } from '../../api/chunks.ts';
 import type { SuccessResponse } from '../../api/rpcs.ts';
 import {
   allUnreadBytesMax,
-  responseBytesPerTurn,
+  responseBytesPerIteration,
   responseChunkBytes,
   smallResponseBytes,
   unreadBytesMax,
@@ -33,7 +33,7 @@ export function isSmallResponse(message: unknown): boolean {
 type EncodeStep = (bytesMax: number) => void;
 
 /**
- * Limits how many response bytes are encoded per event loop turn, and shares that budget between connections,
+ * Limits how many response bytes are encoded per event loop iteration, and shares that budget between connections,
  * round-robin.
  */
 export class ResponseScheduler {
@@ -44,19 +44,19 @@ export class ResponseScheduler {
   private readonly waiting = new Map<object, EncodeStep[]>();
   /**
    * The bytes encoded since the scheduler last yielded to the event loop. The count is not reset on every
-   * event loop turn, because that would need a timer per turn.
+   * event loop iteration, because that would need a timer per iteration.
    */
   private spentBytes = 0;
   private isScheduled = false;
 
-  /** Runs `step` now if the byte budget allows, or else in a later event loop turn. */
+  /** Runs `step` now if the byte budget allows, or else in a later event loop iteration. */
   run(connection: object, step: EncodeStep): void {
-    if (!this.isScheduled && this.spentBytes < responseBytesPerTurn)
-      return step(responseBytesPerTurn - this.spentBytes);
+    if (!this.isScheduled && this.spentBytes < responseBytesPerIteration)
+      return step(responseBytesPerIteration - this.spentBytes);
     const steps = this.waiting.get(connection);
     if (steps === undefined) this.waiting.set(connection, [step]);
     else steps.push(step);
-    if (!this.isScheduled) setImmediate(() => this.runTurn());
+    if (!this.isScheduled) setImmediate(() => this.runIteration());
     this.isScheduled = true;
   }
 
@@ -64,13 +64,13 @@ export class ResponseScheduler {
     this.spentBytes += bytes;
   }
 
-  private runTurn(): void {
+  private runIteration(): void {
     this.spentBytes = 0;
     for (const [connection, steps] of this.waiting) {
-      if (this.spentBytes >= responseBytesPerTurn) break;
+      if (this.spentBytes >= responseBytesPerIteration) break;
       const share = Math.max(
         responseChunkBytes,
-        (responseBytesPerTurn - this.spentBytes) / this.waiting.size,
+        (responseBytesPerIteration - this.spentBytes) / this.waiting.size,
       );
       const step = steps.shift() as EncodeStep;
       this.waiting.delete(connection);
@@ -78,7 +78,7 @@ export class ResponseScheduler {
       step(share);
     }
     this.isScheduled = this.waiting.size > 0;
-    if (this.isScheduled) setImmediate(() => this.runTurn());
+    if (this.isScheduled) setImmediate(() => this.runIteration());
   }
 }
 
@@ -168,7 +168,7 @@ export class ResponseWriter {
     };
     const data = concatenate(output);
     if (data.length === 0) return onWritten();
-    this.stepBytes = Math.min(2 * this.stepBytes, responseBytesPerTurn);
+    this.stepBytes = Math.min(2 * this.stepBytes, responseBytesPerIteration);
     this.stream.write(data, onWritten);
   }
 }

@@ -293,7 +293,7 @@ const patienceGrowth = 4;
 
 /**
  * Decides a history, and tries the fewest open operations first. A depth-first search alone would try every
- * combination of them at a dead end, before it revised an earlier choice. So two searches take turns:
+ * combination of them at a dead end, before it revised an earlier choice. So two searches alternate:
  *
  * - A limited one allows no open operation at first, then one to get past each dead end, then two, and so on.
  *   It finds most orders.
@@ -306,15 +306,15 @@ export function searchMachine(create: () => StateMachine, timeline: Timeline, bu
   let limited = new Search(create(), timeline, limit);
   let complete: Search | null = null;
   let steps = 0;
-  for (let turn = 0; ; turn++) {
-    // The complete search takes two turns in three.
+  for (let slice = 0; ; slice++) {
+    // The complete search gets two slices in three.
     const search: Search =
-      (limit > 0 || limited.isPruned) && turn % 3 > 0
+      (limit > 0 || limited.isPruned) && slice % 3 > 0
         ? (complete ??= new Search(create(), timeline, Infinity))
         : limited;
     const before = search.steps;
     const verdict = search.advance(
-      Math.min(sliceStepsMax, timeline.ranks + turn, budget.stepsMax + 1 - steps),
+      Math.min(sliceStepsMax, timeline.ranks + slice, budget.stepsMax + 1 - steps),
     );
     steps += search.steps - before;
     if (steps > budget.stepsMax) return { verdict: 'unknown', order: [], steps };

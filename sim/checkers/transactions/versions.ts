@@ -621,10 +621,10 @@ export class Versions {
     }
     for (const { writer, value } of installed.values()) listIn(met, writer).push(value);
     const wrote = (at: number, value: TransactionValue): boolean => installed.get(value)?.writer === at;
-    const turns = turnsOf(graph, met, wrote, assumed);
-    if (this.isCyclic(key, turns, wrote, assumed)) return;
+    const steps = assumedSteps(graph, met, wrote, assumed);
+    if (this.isCyclic(key, steps, wrote, assumed)) return;
     const successors = new Map<TransactionValue, TransactionValue[]>();
-    for (const { from, to } of turns) listIn(successors, from).push(to);
+    for (const { from, to } of steps) listIn(successors, from).push(to);
     for (const [value, all] of successors) {
       const next = [...new Set(all)].flatMap((each) => installed.get(each) ?? []);
       graph.addMissed(readers.get(value) ?? [], next, key.name, value);
@@ -636,17 +636,17 @@ export class Versions {
 
   private isCyclic(
     key: Key,
-    turns: readonly VersionStep[],
+    steps: readonly VersionStep[],
     wrote: (at: number, value: TransactionValue) => boolean,
     assumed: KeyOrder,
   ): boolean {
     const { graph } = this;
-    const any = contradictionIn(turns);
+    const any = contradictionIn(steps);
     if (any === null) return false;
     // A write without a response may have been read and then aborted, which read uncommitted allows.
     const isSure = (value: TransactionValue): boolean =>
       graph.transactions[key.writes.get(value)?.writer ?? -1]?.outcome.status !== 'unknown';
-    const sure = contradictionIn(turns.filter(({ from, to }) => isSure(from) && isSure(to)));
+    const sure = contradictionIn(steps.filter(({ from, to }) => isSure(from) && isSure(to)));
     this.found(sure === null ? 'cyclic versions with an indeterminate write' : 'cyclic versions', () => {
       const describeAccess = (at: number, value: TransactionValue): StructuredMessage =>
         wrote(at, value)
@@ -659,7 +659,7 @@ export class Versions {
               value: textOf(value),
             });
       const few = shortCut(graph, sure ?? any, assumed);
-      const steps = few.map(({ earlier, from, later, to }) =>
+      const described = few.map(({ earlier, from, later, to }) =>
         msg('isolation/version-step', '{earlier}, and after that {later}', {
           earlier: describeAccess(earlier, from),
           later: describeAccess(later, to),
@@ -669,7 +669,7 @@ export class Versions {
         [...new Set(few.flatMap(({ earlier, later }) => [earlier, later]))],
         msg('isolation/cyclic-versions', 'the versions of {key} form a cycle: {steps}', {
           key: keyText(key.name),
-          steps: joined(steps, 'semicolon'),
+          steps: joined(described, 'semicolon'),
         }),
       ];
     });
@@ -700,16 +700,16 @@ interface VersionStep {
  * Returns all version pairs that the assumption orders. `met` lists the versions that each transaction read,
  * followed by the one it wrote.
  */
-function turnsOf(
+function assumedSteps(
   graph: Dependencies,
   met: ReadonlyMap<number, readonly TransactionValue[]>,
   wrote: (at: number, value: TransactionValue) => boolean,
   assumed: KeyOrder,
 ): VersionStep[] {
-  const turns: VersionStep[] = [];
+  const steps: VersionStep[] = [];
   const add = (earlier: number, from: TransactionValue, later: number, to: TransactionValue): void => {
     // Rereading a value orders nothing. Writing a value that was already observed is a contradiction.
-    if (from !== to || wrote(later, to)) turns.push({ earlier, from, later, to });
+    if (from !== to || wrote(later, to)) steps.push({ earlier, from, later, to });
   };
   const touches = new Map<number, Touch>();
   for (const [at, values] of met) {
@@ -721,19 +721,19 @@ function turnsOf(
     });
   }
   if (assumed !== 'wfr')
-    inTurn(graph, touches, (earlier, from, later, to, how) => {
+    visitOrderedPairs(graph, touches, (earlier, from, later, to, how) => {
       if (how === process || assumed === 'linearizable') add(earlier, from, later, to);
     });
-  return turns;
+  return steps;
 }
 
 /**
  * Finds a step back to the initial or the same version, or else a cycle. Returns null if the order is
  * consistent.
  */
-function contradictionIn(turns: readonly VersionStep[]): VersionStep[] | null {
-  const back = turns.find(({ from, to }) => to === null || to === from);
-  return back === undefined ? findCycle(turns) : [back];
+function contradictionIn(steps: readonly VersionStep[]): VersionStep[] | null {
+  const back = steps.find(({ from, to }) => to === null || to === from);
+  return back === undefined ? findCycle(steps) : [back];
 }
 
 /**
@@ -749,10 +749,10 @@ function shortCut(
     (timeline.returnRank[a] as number) < (timeline.callRank[b] as number) &&
     (assumed === 'linearizable' || transactions[a]?.process === transactions[b]?.process);
   const few: VersionStep[] = [];
-  for (const turn of round) {
+  for (const step of round) {
     const last = few.at(-1);
-    if (last === undefined || last.from === turn.to || !precedes(last.earlier, turn.later)) few.push(turn);
-    else few[few.length - 1] = { ...last, later: turn.later, to: turn.to };
+    if (last === undefined || last.from === step.to || !precedes(last.earlier, step.later)) few.push(step);
+    else few[few.length - 1] = { ...last, later: step.later, to: step.to };
   }
   return few;
 }
@@ -791,7 +791,7 @@ function versionSuccessors(
       const [follower] = followers.get(left) ?? [];
       if (follower !== undefined && follower.writer !== at) add(follower.value, first, 0);
     }
-  inTurn(graph, touches, (_earlier, value, _later, next, how) => add(value, next, how));
+  visitOrderedPairs(graph, touches, (_earlier, value, _later, next, how) => add(value, next, how));
   return later;
 }
 
@@ -806,7 +806,7 @@ const newestMax = 32;
  * with version `left` of the key and the later one began with version `found`. For real time, a version is
  * dropped once a transaction called after it has returned, because further pairs follow by transitivity.
  */
-function inTurn(
+function visitOrderedPairs(
   { transactions, timeline }: Dependencies,
   touches: ReadonlyMap<number, Touch>,
   visit: (

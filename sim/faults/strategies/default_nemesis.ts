@@ -29,7 +29,7 @@ import { type Nemesis, type RandomFault, usualDisk } from '../nemesis.ts';
 import { rareMoment, RareMoments } from './rare_moments.ts';
 import { requestStrategies } from './request_faults.ts';
 import { attackNames, roleStrategies } from './role_faults.ts';
-import { planOf, Turns } from './seed_plan.ts';
+import { ForegroundPlayer, planOf } from './seed_plan.ts';
 import { type BackgroundStrategy, type Strategy, withDeadline } from '../strategy.ts';
 
 /** Options of the default nemesis. */
@@ -114,7 +114,7 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
   // Its other rows stay out of the run's table, because a script may call it again with other options.
   const rows = [
     ...strategies.table,
-    ...disruptor.strategies((untilNs) => turns.play(untilNs)),
+    ...disruptor.strategies((untilNs) => foreground.play(untilNs)),
     ...roleStrategies(nemesis, generic, choosesStrategies(options) ? 'any group' : plan.attacks),
     cutAppendStrategy(nemesis, disruptor),
     ...requestStrategies(nemesis, generic),
@@ -130,11 +130,17 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
     if (hasLongOutage && outages.wouldMatter) return outages.dueNs;
     return lastSteps > 0 ? rareMoments.lastStepsNs(lastSteps) : Infinity;
   };
-  const turns: Turns = new Turns(nemesis, rows, plan, (ms) => disruptor.triggers.sleep(ms), deadlineNs);
+  const foreground: ForegroundPlayer = new ForegroundPlayer(
+    nemesis,
+    rows,
+    plan,
+    (ms) => disruptor.triggers.sleep(ms),
+    deadlineNs,
+  );
   yield* withDeadline(disruptor.triggers.sleep(quietStartMs), () => deadlineNs() - nemesis.nowNs);
-  yield* turns.awaitFirstChoice();
+  yield* foreground.awaitFirstChoice();
   for (;;) {
-    yield* turns.play();
+    yield* foreground.play();
     if (lastSteps > 0) return yield* strategies.play(rareMoment, rareMoments.endPhase(lastSteps));
     yield* strategies.play(longOutage, outages.run());
   }

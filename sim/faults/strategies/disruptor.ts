@@ -227,8 +227,8 @@ export class Disruptor {
     this.sameVictimPercent = this.random.pick([0, 50, 95]);
   }
 
-  /** Returns its rows of the table. `playTurns` gives turns to the other strategies. */
-  strategies(playTurns: (untilNs: number) => Script): TurnStrategy[] {
+  /** Returns its rows of the table. `playOthers` plays the other strategies. */
+  strategies(playOthers: (untilNs: number) => Script): TurnStrategy[] {
     const hasPrematureOutput = (rules: DisruptionRules): boolean =>
       this.triggers.hasPrematureOutput(rules.targets());
     const powerLosses = (): DisruptionRules[] =>
@@ -244,7 +244,7 @@ export class Disruptor {
         'degrade',
         30,
         () => this.enabled().conditions,
-        (rules) => this.degrade(rules, playTurns),
+        (rules) => this.degrade(rules, playOthers),
       ),
       this.row('missing-sync', 8, powerLosses, (rules) => this.exposeMissingSync(rules)),
       ...storms.map((storm) => this.stormRow(storm)),
@@ -278,13 +278,13 @@ export class Disruptor {
     if (rules !== undefined) yield* script(rules);
   }
 
-  /** Starts a condition, and perhaps a second one. Other strategies take turns while they last. */
-  private *degrade(first: DisruptionRules, playTurns: (untilNs: number) => Script): Script {
+  /** Starts a condition, and perhaps a second one. Other strategies are played while they last. */
+  private *degrade(first: DisruptionRules, playOthers: (untilNs: number) => Script): Script {
     const { random, nemesis } = this;
     const conditions = new Set([first, this.pickNext(this.enabled().conditions, first)]);
     const heals = [...conditions].map((rules) => this.start(rules, this.targetAt(rules, null)));
     const endNs = nemesis.nowNs + random.between(100, random.pick([1000, 4000, 8000])) * nsPerMs;
-    yield* playTurns(endNs);
+    yield* playOthers(endNs);
     for (const heal of heals) heal();
   }
 

@@ -20,9 +20,9 @@ export interface GracefulRestart {
   /** Set if the machines run several programs. */
   readonly process: string | undefined;
   readonly atMs: number;
-  /** The most time that one machine takes before the next one's turn. */
-  readonly turnMs: number;
-  /** When the last turn is over. */
+  /** The most time that one machine takes before the next one is restarted. */
+  readonly slotMs: number;
+  /** When the last machine's slot ends. */
   readonly endMs: number;
 }
 
@@ -36,7 +36,7 @@ interface Program {
   toMs: number;
 }
 
-/** The longest wait for the work to get under way, and the longest turn. */
+/** The longest wait for the work to get under way, and the longest slot of a machine. */
 const settleMs = 1000;
 const downMsMax = 50;
 
@@ -97,19 +97,19 @@ export class RestartSurvey {
         .flatMap((machine) => [...(this.meetingsMs.get(machine)?.values() ?? [])])
         .reduce((latest, ms) => (ms < workEndMs ? Math.max(latest, ms) : latest), fromMs);
       const atMs = metMs + Math.min(settleMs, (workEndMs - metMs) / 2);
-      const turnMs = Math.min(settleMs, (workEndMs - atMs) / machines.length);
-      return { machines, process, atMs, turnMs, endMs: Math.ceil(atMs + turnMs * machines.length) };
+      const slotMs = Math.min(settleMs, (workEndMs - atMs) / machines.length);
+      return { machines, process, atMs, slotMs, endMs: Math.ceil(atMs + slotMs * machines.length) };
     });
   }
 }
 
 /** Restarts a program. Start it at time 0. */
-export function* playRestart(nemesis: Nemesis, { machines, process, atMs, turnMs }: GracefulRestart): Script {
-  for (const [turn, machine] of machines.entries()) {
-    yield* nemesis.sleep(Math.max(0, atMs + turn * turnMs - nemesis.nowNs / nsPerMs));
-    yield* untilBoundary((each) => each.machine === machine && each.kind === 'receive', turnMs / 2);
+export function* playRestart(nemesis: Nemesis, { machines, process, atMs, slotMs }: GracefulRestart): Script {
+  for (const [slot, machine] of machines.entries()) {
+    yield* nemesis.sleep(Math.max(0, atMs + slot * slotMs - nemesis.nowNs / nsPerMs));
+    yield* untilBoundary((each) => each.machine === machine && each.kind === 'receive', slotMs / 2);
     if (!nemesis.stop(machine, process)) continue;
-    yield* nemesis.sleep(Math.min(downMsMax, turnMs / 2));
+    yield* nemesis.sleep(Math.min(downMsMax, slotMs / 2));
     nemesis.restart(machine, process);
   }
 }

@@ -6,7 +6,7 @@
  *     n2                 logs "became candidate", syncs, crashes, restarts
  *                        ^ rare                   ^ a few boundaries later
  *
- * The second fault causes a reaction too, and so does each repair, so a turn is a chain of such steps.
+ * The second fault causes a reaction too, and so does each repair, so one play is a chain of such steps.
  *
  * A later fault often cures what such a fault has caused: the next election brings a stuck member back. So
  * some seeds end their fault phase with single steps, and take the next one only once the system is calm:
@@ -22,7 +22,7 @@ import { blocksLinks, type DisruptionRules, type Disruptor } from './disruptor.t
 import type { Nemesis } from '../nemesis.ts';
 import type { TurnStrategy } from '../strategy.ts';
 
-/** The strategy's name, which its turns and the last fault share. */
+/** The strategy's name, which its plays and the last fault share. */
 export const rareMoment = { name: 'rare-moment' };
 
 /** Longer than the usual election and suspicion timeouts. */
@@ -42,7 +42,7 @@ type Heal = () => unknown;
 
 /** The faults at rare moments of one run. */
 export class RareMoments {
-  /** Its row of the table. By default, it takes turns only if the programs have replicas. */
+  /** Its row of the table. By default, it is played only if the programs have replicas. */
   readonly row: TurnStrategy;
   private readonly nemesis: Nemesis;
   private readonly disruptor: Disruptor;
@@ -88,7 +88,7 @@ export class RareMoments {
     };
   }
 
-  /** Returns the time at which the turns must make way for `endPhase`, or Infinity if it has no step. */
+  /** Returns the time at which the other plays must make way for `endPhase`, or Infinity if it has no step. */
   lastStepsNs(planned: number): number {
     const steps = this.limitSteps(planned);
     if (steps === 0) return Infinity;

@@ -1,5 +1,5 @@
 /**
- * The plan by which a seed of the default nemesis gives turns to strategies (strategy.ts). A mix of all
+ * The plan by which a seed of the default nemesis plays foreground strategies (strategy.ts). A mix of all
  * strategies finds shallow bugs soonest. A deep bug often needs the same attack dozens of times, with no
  * restart in between that wipes out the damage. Consecutive seeds cycle through the plans, so that even a
  * small test has each.
@@ -12,7 +12,7 @@ import { pickWeighted } from './trigger_picker.ts';
 
 /** The shape of one seed's fault phase. */
 export interface SeedPlan {
-  /** The numbers of strategies that take the turns, one of which is picked (default: all strategies). */
+  /** The numbers of strategies that are played, one of which is picked (default: all strategies). */
   readonly strategyCounts?: readonly number[];
   /** Set if it prefers the strategies with `needsRepetition`. */
   readonly prefersRepetition?: true;
@@ -20,7 +20,7 @@ export interface SeedPlan {
   /** Set if a NAT forgets a connection at the very end. */
   readonly forgetsAtEnd?: true;
   /**
-   * The groups whose leaders are attacked (role_faults.ts), which leaves fewer turns for the ordinary faults.
+   * The groups whose leaders are attacked (role_faults.ts), which leaves less time for the ordinary faults.
    * With `programs`, that is only a group of the user's programs that is the only target.
    */
   readonly attacks?: 'any group' | 'programs';
@@ -53,19 +53,19 @@ const pollMs = 100;
 
 const applies = (row: TurnStrategy): boolean => row.applies?.() ?? true;
 
-/** The turns of one run. */
-export class Turns {
+/** Picks and plays the foreground strategies of one run. */
+export class ForegroundPlayer {
   private readonly nemesis: Nemesis;
   private readonly sleep: (ms: number) => Script;
   private readonly startNs: number;
   private readonly deadlineNs: () => number;
-  /** The strategies in this seed's order of preference. The first `count` that apply take the turns. */
+  /** The strategies in this seed's order of preference. The first `count` that apply are played. */
   private readonly ranked: readonly TurnStrategy[];
   private count: number;
-  /** The strategies whose turn has begun and not ended. There are several if one gives turns to others. */
+  /** The strategies that are being played. There are several if one of them plays others. */
   private readonly playing = new Set<TurnStrategy>();
 
-  /** `sleep` passes the time while no strategy applies. A turn is cut short at `deadlineNs`. */
+  /** `sleep` passes the time while no strategy applies. A play is cut short at `deadlineNs`. */
   constructor(
     nemesis: Nemesis,
     table: readonly Strategy[],
@@ -98,12 +98,12 @@ export class Turns {
       yield* this.sleep(pollMs);
   }
 
-  /** Plays turns until one ends after `untilNs`, or until the deadline. */
+  /** Plays strategies until one ends after `untilNs`, or until the deadline. */
   *play(untilNs = Infinity): Script {
     while (this.nemesis.nowNs < Math.min(untilNs, this.deadlineNs())) yield* this.playOne();
   }
 
-  /** Whether half of the fault phase has passed, and no turn has injected a fault. */
+  /** Whether half of the fault phase has passed, and no strategy has injected a fault. */
   private get isFruitless(): boolean {
     const { nowNs, internals } = this.nemesis;
     const isLate = nowNs - this.startNs > internals.faultsEndNs - nowNs;
@@ -123,7 +123,7 @@ export class Turns {
       withDeadline(row.run(), () => this.deadlineNs() - nemesis.nowNs),
     );
     playing.delete(row);
-    // Leave the turn's last boundary, so that it does not become the trigger of the next fault.
+    // Leave the strategy's last boundary, so that it does not become the trigger of the next fault.
     yield* this.sleep(1);
   }
 }

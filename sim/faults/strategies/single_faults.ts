@@ -6,7 +6,7 @@
  *     first                                                     X       X        X
  *     then               X       X     X                                                  X ...
  *
- * The list starts with one pass of each site (see `siteOf`), and the faults take turns. So a short prefix of
+ * The list starts with one pass of each site (see `siteOf`), and the faults alternate. So a short prefix of
  * it is a varied sample, and the whole list is an exhaustive search of crash points. The restart of
  * each program (graceful_restarts.ts) is run in the same way, but has a list and names of its own.
  */
@@ -166,20 +166,20 @@ export class SiteSurvey {
       ...sites.flatMap((site) => faultsAt(site.faults, typicalOf(site))),
       ...sites.slice(0, 1).flatMap((site) => faultsAt([...this.unplaced], typicalOf(site))),
     ];
-    // Each fault goes through its sites in order, and a heavy fault gets more turns.
-    const turns: number[] = [];
-    const inTurn = sample
+    // Each fault goes through its sites in order, and a heavy fault comes up more often.
+    const counts: number[] = [];
+    const interleaved = sample
       .map((each) => {
-        const turn = (turns[each.fault] = (turns[each.fault] ?? 0) + 1);
+        const count = (counts[each.fault] = (counts[each.fault] ?? 0) + 1);
         // A fault without a site of its own seldom does harm alone.
         const weight = this.unplaced.has(each.fault) ? 1 : summaryOf(each.fault).weight;
-        return { each, rank: turn / weight };
+        return { each, rank: count / weight };
       })
       .sort((a, b) => a.rank - b.rank || a.each.fault - b.each.fault);
     const rest = sites.flatMap((site) =>
       site.passes.filter((pass) => pass !== typicalOf(site)).flatMap((pass) => faultsAt(site.faults, pass)),
     );
-    return [...inTurn.map(({ each }) => each), ...rest.sort((a, b) => a.endMs - b.endMs)];
+    return [...interleaved.map(({ each }) => each), ...rest.sort((a, b) => a.endMs - b.endMs)];
   }
 }
 

@@ -60,8 +60,8 @@ export interface NormalOutcomes {
 
 /** The number of operations that show whether service is normal. */
 export const streakMax = 10;
-/** A kind that is drawn at random misses this many of its turns in fewer than 1 of 100 runs. */
-const missedTurnsMax = 5;
+/** A kind that is drawn at random is absent for this many of its intervals in fewer than 1 of 100 runs. */
+const missedIntervalsMax = 5;
 const outcomeCharsMax = 160;
 /** The demand on a kind that no baseline describes. */
 const servedAtTimes: NormalOutcomes = {
@@ -173,7 +173,7 @@ class KindGoal implements LastingGoal {
   /** The value of `all.count` after its last operation. */
   private countAtLast = 0;
   /** The number of all operations from one of this kind to the next. */
-  private readonly turnLength: number;
+  private readonly interval: number;
   /** False for an operation that each client performs once, such as logging in. */
   private readonly recurs: boolean;
 
@@ -185,7 +185,7 @@ class KindGoal implements LastingGoal {
     const ended = earlier.filter(({ endNs }) => endNs < Infinity);
     const [first, last] = [ended[0] as Attempt, ended.at(-1) as Attempt];
     const span = clients.ended.lastIndexOf(last) - clients.ended.indexOf(first);
-    this.turnLength = span / Math.max(1, ended.length - 1);
+    this.interval = span / Math.max(1, ended.length - 1);
     this.recurs = earlier.length > new Set(earlier.map(({ client }) => client)).size;
     if (world.hasHadFault) return;
     this.shortfalls = ended.length - 1 - ended.findLastIndex(wasServed);
@@ -226,7 +226,7 @@ class KindGoal implements LastingGoal {
       const streak = Math.max(this.normal.streak, this.normalBefore);
       if (failures.length === 0 || this.normalInRow >= streak) return true;
     }
-    const isAbandoned = all.count - this.countAtLast > missedTurnsMax * this.turnLength;
+    const isAbandoned = all.count - this.countAtLast > missedIntervalsMax * this.interval;
     const wasTried = failures.length + this.normalInRow > 0;
     return isAbandoned && (!wasTried || waitedMs >= recovery.deadlineMs);
   }

@@ -54,7 +54,7 @@ export interface TestListener {
   /** Whether the process must wait, because a server in it has yet to end a request. */
   isServing(): boolean;
   onTestStart(name: string): void;
-  /** The test waits for its turn, and then starts again. */
+  /** The test waits for other tests, and then starts again. */
   onTestPause(name: string): void;
   /** `skipReason` is the test's own explanation of a skip, if it gives one. */
   onTestEnd(name: string, result: 'passed' | 'skipped' | TestFailure, skipReason?: string): void;

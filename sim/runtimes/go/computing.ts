@@ -13,7 +13,7 @@ import type { Memory } from './wasm.ts';
 const callNs = 4;
 const burstNs = 10 * nsPerMs;
 /**
- * The clock moves in steps of this. At each, the goroutine waits, so that the others and the I/O get a turn.
+ * The clock moves in steps of this. At each, the goroutine waits, so that the others and the I/O can run.
  */
 const quantumNs = nsPerMs;
 /** This many calls count as one event of the run's budget. */

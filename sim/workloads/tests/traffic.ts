@@ -44,10 +44,13 @@ export class Traffic implements CallObserver {
 }
 
 /**
- * Lets a client reach each service's ports on localhost, unless it listens there itself. `turn` selects among
+ * Lets a client reach each service's ports on localhost, unless it listens there itself. `rotation` selects among
  * a service's machines.
  */
-export function forwardLocalhost({ world, machine: { number: client } }: ProcessHost, turn: number): void {
+export function forwardLocalhost(
+  { world, machine: { number: client } }: ProcessHost,
+  rotation: number,
+): void {
   const tcp = tcpOf(world);
   // The last forward of a port counts, so the first listener wins.
   for (const { machine, port, isLocal } of [...tcp.everBound.values()].toReversed()) {
@@ -57,7 +60,7 @@ export function forwardLocalhost({ world, machine: { number: client } }: Process
       if (tcp.ports.find({ machine: client, port, ip: '127.0.0.1' }).length > 0) return undefined;
       const machines = world.resolver.machinesOf(service);
       return {
-        machine: machines[turn % machines.length] ?? machine,
+        machine: machines[rotation % machines.length] ?? machine,
         port,
         ...(isLocal && { ip: '127.0.0.1' }),
       };

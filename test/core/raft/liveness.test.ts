@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { RaftCluster, type RaftClusterOptions } from './raft_cluster.ts';
 import { runs } from '../../support/runs.ts';
 
-const calmTurnsMax = 600;
+const calmRoundsMax = 600;
 
 function options(overrides: Partial<RaftClusterOptions>): RaftClusterOptions {
   return {
@@ -21,25 +21,25 @@ function options(overrides: Partial<RaftClusterOptions>): RaftClusterOptions {
 
 /**
  * Runs without faults until every member has applied a new proposal. Returns how many steps (calls of
- * `calmTurn`) that took.
+ * `calmRound`) that took.
  */
-function turnsToCommit(cluster: RaftCluster): number {
+function roundsToCommit(cluster: RaftCluster): number {
   let target = 0;
-  for (let turn = 1; turn <= calmTurnsMax; turn++) {
-    cluster.calmTurn();
+  for (let round = 1; round <= calmRoundsMax; round++) {
+    cluster.calmRound();
     // Pick the leader with the highest term, since a deposed leader may not have stepped down yet.
     const leaders = cluster.nodes.filter((node) => node.raw.role === 'leader');
     const leader = leaders.sort((a, b) => b.raw.term - a.raw.term)[0];
     if (leader === undefined) continue;
-    if (target === 0 || turn % 50 === 0) {
-      if (leader.raw.propose(new Uint8Array([turn])) !== null) continue;
+    if (target === 0 || round % 50 === 0) {
+      if (leader.raw.propose(new Uint8Array([round])) !== null) continue;
       target = leader.raw.lastIndex;
     }
     const { config } = leader.raw.status();
     const members = cluster.nodes.filter(
       ({ id }) => config.voters.includes(id) || config.learners.includes(id),
     );
-    if (members.every((node) => node.raw.appliedIndex >= target)) return turn;
+    if (members.every((node) => node.raw.appliedIndex >= target)) return round;
   }
   return Infinity;
 }
@@ -61,7 +61,7 @@ describe('liveness', () => {
       fc.property(arbitrary, fc.nat(), decisions, (option, seed, history) => {
         const cluster = new RaftCluster(options(option), seed);
         for (const decision of history) cluster.decide(decision);
-        expect(turnsToCommit(cluster)).toBeLessThanOrEqual(calmTurnsMax);
+        expect(roundsToCommit(cluster)).toBeLessThanOrEqual(calmRoundsMax);
       }),
       { numRuns: runs(25, 300), endOnFailure: true },
     );
@@ -69,7 +69,7 @@ describe('liveness', () => {
 
   it('a member that rejoins after a partition never deposes a healthy leader', async () => {
     const partitionArbitrary = fc.array(
-      fc.record({ member: fc.nat({ max: 2 }), turns: fc.integer({ min: 1, max: 80 }) }),
+      fc.record({ member: fc.nat({ max: 2 }), rounds: fc.integer({ min: 1, max: 80 }) }),
       {
         minLength: 1,
         maxLength: 5,
@@ -78,14 +78,14 @@ describe('liveness', () => {
     await fc.assert(
       fc.property(fc.nat(), partitionArbitrary, (seed, partitions) => {
         const cluster = new RaftCluster(options({}), seed);
-        expect(turnsToCommit(cluster)).toBeLessThanOrEqual(calmTurnsMax);
+        expect(roundsToCommit(cluster)).toBeLessThanOrEqual(calmRoundsMax);
         const leader = cluster.nodes.find((node) => node.raw.role === 'leader');
         const term = leader?.raw.term;
-        for (const { member, turns } of partitions) {
+        for (const { member, rounds } of partitions) {
           const isolated = cluster.nodes[member]?.id;
-          const isolatedTurns = isolated === leader?.id ? 0 : turns;
-          for (let i = 0; i < isolatedTurns; i++) cluster.calmTurn(isolated);
-          for (let i = 0; i < 40; i++) cluster.calmTurn();
+          const isolatedRounds = isolated === leader?.id ? 0 : rounds;
+          for (let i = 0; i < isolatedRounds; i++) cluster.calmRound(isolated);
+          for (let i = 0; i < 40; i++) cluster.calmRound();
           expect(leader?.raw.role).toBe('leader');
           expect(leader?.raw.term).toBe(term);
         }
@@ -96,12 +96,12 @@ describe('liveness', () => {
 
   it('without pre-vote and check-quorum, a rejoining member deposes the leader', () => {
     const cluster = new RaftCluster(options({ preVote: false, checkQuorum: false }), 1);
-    turnsToCommit(cluster);
+    roundsToCommit(cluster);
     const leader = cluster.nodes.find((node) => node.raw.role === 'leader');
     const other = cluster.nodes.find((node) => node.id !== leader?.id);
     const term = leader?.raw.term ?? 0;
-    for (let i = 0; i < 80; i++) cluster.calmTurn(other?.id);
-    for (let i = 0; i < 40; i++) cluster.calmTurn();
+    for (let i = 0; i < 80; i++) cluster.calmRound(other?.id);
+    for (let i = 0; i < 40; i++) cluster.calmRound();
     expect(leader?.raw.term).toBeGreaterThan(term);
   });
 });

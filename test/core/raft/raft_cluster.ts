@@ -67,7 +67,7 @@ export class RaftCluster {
   private readonly messages: Message[] = [];
   private readonly gentle: boolean;
   private proposals = 0;
-  private turn = 0;
+  private round = 0;
 
   constructor(options: RaftClusterOptions, seed: number) {
     const voters = Array.from({ length: initialVoters }, (_, i) => (i + 1) as NodeId);
@@ -102,12 +102,12 @@ export class RaftCluster {
    * Runs one fault-free step: nodes finish their pending work, clocks tick and all messages are delivered,
    * except those of the `isolated` node.
    */
-  calmTurn(isolated: NodeId | null = null): void {
-    this.turn++;
-    if (this.turn % 30 === 0) this.reportSnapshots();
+  calmRound(isolated: NodeId | null = null): void {
+    this.round++;
+    if (this.round % 30 === 0) this.reportSnapshots();
     for (const node of this.nodes) {
       while (node.hasWork()) node.workOnce();
-      const isSlow = this.turn % 3 !== 0;
+      const isSlow = this.round % 3 !== 0;
       if (!isSlow) node.raw.tick();
     }
     for (const message of this.messages.splice(0)) {

@@ -36,9 +36,9 @@ describe.runIf(hasEtcd)('a data directory shared by etcd and detcd', () => {
     const directory = join(root, 'data');
     let last: readonly string[] | null = null;
     try {
-      for (let turn = 0; turn < 4; turn++) {
+      for (let round = 0; round < 4; round++) {
         const server =
-          turn % 2 === 0
+          round % 2 === 0
             ? await EtcdProcess.start({ directory, args: ['--enable-v2', '--snapshot-count=20'] })
             : await InProcessDetcd.start({ directory, args: ['--enable-v2', '--snapshot-count=20'] });
         const { url } = server;
@@ -46,16 +46,16 @@ describe.runIf(hasEtcd)('a data directory shared by etcd and detcd', () => {
           const now = await seen(url);
           // The member's URL changes with each start.
           expect(now.map((text) => text.replace(/http:\/\/127\.0\.0\.1:\d+/g, 'PEER'))).toEqual(last);
-          const v2 = await (await fetch(`${url}/v2/keys/t${turn - 1}`)).json();
-          expect(v2).toMatchObject({ node: { value: String(turn - 1) } });
+          const v2 = await (await fetch(`${url}/v2/keys/t${round - 1}`)).json();
+          expect(v2).toMatchObject({ node: { value: String(round - 1) } });
         }
-        for (let i = 0; i < 30; i++) await ctl(url, `put a${i % 7} turn${turn}-${i}`);
+        for (let i = 0; i < 30; i++) await ctl(url, `put a${i % 7} round${round}-${i}`);
         await ctl(url, 'del a3');
         await ctl(url, 'lease grant 600');
-        await ctl(url, `user add user${turn} --no-password`);
-        await ctl(url, `compaction ${10 + turn * 30}`);
-        if (turn === 1) await ctl(url, 'defrag');
-        await fetch(`${url}/v2/keys/t${turn}?value=${turn}`, { method: 'PUT' });
+        await ctl(url, `user add user${round} --no-password`);
+        await ctl(url, `compaction ${10 + round * 30}`);
+        if (round === 1) await ctl(url, 'defrag');
+        await fetch(`${url}/v2/keys/t${round}?value=${round}`, { method: 'PUT' });
         last = (await seen(url)).map((text) => text.replace(/http:\/\/127\.0\.0\.1:\d+/g, 'PEER'));
         await server.stop();
       }

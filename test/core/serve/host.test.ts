@@ -42,8 +42,8 @@ describe('InputQueue', () => {
       const untilMs = performance.now() + 4;
       while (performance.now() < untilMs);
     };
-    let turns = 0;
-    const timer = setInterval(() => turns++, 1);
+    let ticks = 0;
+    const timer = setInterval(() => ticks++, 1);
     queue.put(() => {
       for (let i = 0; i < 20; i++) {
         queue.put(() => {
@@ -57,7 +57,7 @@ describe('InputQueue', () => {
     while (seen.length < 21) await new Promise((resolve) => setImmediate(resolve));
     clearInterval(timer);
     expect(seen).toEqual(Array.from({ length: 21 }, (_, i) => i));
-    expect(turns).toBeGreaterThan(2);
+    expect(ticks).toBeGreaterThan(2);
   });
 
   it('continues after an input throws', () => {
@@ -77,7 +77,7 @@ describe('ResponseQueue', () => {
   beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
   afterEach(() => void vi.useRealTimers());
 
-  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+  const nextIteration = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 
   const rangeOf = (bytes: number): ClientResponse =>
@@ -92,11 +92,11 @@ describe('ResponseQueue', () => {
     return { queue, given };
   }
 
-  it('releases four responses per turn in order, and does not delay once drained', async () => {
+  it('releases four responses per iteration in order, and does not delay once drained', async () => {
     const { queue, given } = queueOf(10);
     for (const count of [4, 8, 10]) {
       expect(given).toEqual(upTo(count));
-      await turn();
+      await nextIteration();
     }
     queue.put(rangeOf(100), () => given.push(10));
     expect(given).toEqual(upTo(11));
@@ -106,7 +106,7 @@ describe('ResponseQueue', () => {
     const { queue, given } = queueOf(100);
     vi.advanceTimersByTime(10);
     queue.put(rangeOf(100), () => given.push(100));
-    await turn();
+    await nextIteration();
     expect(given).toEqual(upTo(100));
   });
 

@@ -1,6 +1,6 @@
 /**
- * Tests that every endpoint spreads a large response over many event loop turns. The tests count the bytes
- * written per turn instead of measuring time.
+ * Tests that every endpoint spreads a large response over many event loop iterations. The tests count the bytes
+ * written per iteration instead of measuring time.
  */
 import { ServerResponse } from 'node:http';
 import { connect } from 'node:http2';
@@ -43,9 +43,9 @@ async function putV2(path: string): Promise<string> {
   ).text();
 }
 
-/** Runs `work` and checks how much the server hands to its HTTP/1 and HTTP/2 streams in any one turn. */
-async function expectBoundedTurns(work: () => Promise<unknown>): Promise<void> {
-  let [inTurn, peak, total] = [0, 0, 0];
+/** Runs `work` and checks how much the server hands to its HTTP/1 and HTTP/2 streams in any one iteration. */
+async function expectBoundedIterations(work: () => Promise<unknown>): Promise<void> {
+  let [inIteration, peak, total] = [0, 0, 0];
   for (const prototype of [ServerResponse.prototype, Duplex.prototype]) {
     for (const name of ['write', 'end']) {
       const original = Reflect.get(prototype, name) as (...args: unknown[]) => unknown;
@@ -53,14 +53,14 @@ async function expectBoundedTurns(work: () => Promise<unknown>): Promise<void> {
       Reflect.set(prototype, name, function (this: object, data?: Uint8Array | string, ...rest: unknown[]) {
         if (this instanceof ServerResponse || 'respond' in this) {
           total += data?.length ?? 0;
-          peak = Math.max(peak, (inTurn += data?.length ?? 0));
+          peak = Math.max(peak, (inIteration += data?.length ?? 0));
         }
         return original.call(this, data, ...rest);
       });
     }
   }
   let immediate = setImmediate(function reset() {
-    inTurn = 0;
+    inIteration = 0;
     immediate = setImmediate(reset);
   });
   await work().finally(() => clearImmediate(immediate));
@@ -140,7 +140,9 @@ const cases: Record<string, () => Promise<unknown>> = {
   },
 };
 
-it.each(Object.entries(cases))('bounds the work per turn for %s', (_name, work) => expectBoundedTurns(work));
+it.each(Object.entries(cases))('bounds the work per iteration for %s', (_name, work) =>
+  expectBoundedIterations(work),
+);
 
 it('reads a previous value once for all watchers', async () => {
   const previous: (KeyValue | undefined)[] = [];

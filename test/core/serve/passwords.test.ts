@@ -113,15 +113,15 @@ describe('passwords', () => {
 
   it('are hashed with bcrypt without blocking the event loop', { tags: 'slow' }, async () => {
     const threads = new HashThreads();
-    let turns = 0;
+    let iterations = 0;
     const count = (): void => {
-      turns++;
+      iterations++;
       next = setImmediate(count);
     };
     let next = setImmediate(count);
     const hash = await threads.run({ kind: 'hash', password: 'pässword', cost: 4 });
     clearImmediate(next);
-    expect(turns).toBeGreaterThan(0);
+    expect(iterations).toBeGreaterThan(0);
     expect(compareSync('pässword', String(hash))).toBe(true);
     const compare = (given: string, to: string) =>
       threads.run({ kind: 'compare', password: given, hash: to });

@@ -19,16 +19,16 @@ describe('detcd etcd serve as a process', () => {
     const directory = join(root, 'data');
     const url = `http://127.0.0.1:${await freePort()}`;
     const flags = flagsOf(directory, url, []);
-    for (const [turn, signal] of (['SIGTERM', 'SIGINT', 'SIGKILL', 'SIGTERM'] as const).entries()) {
+    for (const [round, signal] of (['SIGTERM', 'SIGINT', 'SIGKILL', 'SIGTERM'] as const).entries()) {
       const serving = new ServeProcess(flags);
       await serving.isReady();
       const { count = '0' } = (await post(url, 'kv/range', { key: 'AA==', range_end: 'AA==' })) as {
         count?: string;
       };
-      expect(Number(count)).toBe(turn * 20);
+      expect(Number(count)).toBe(round * 20);
       await Promise.all(
         Array.from({ length: 20 }, (_, i) =>
-          post(url, 'kv/put', { key: btoa(`${turn}/${i}`), value: 'eA==' }),
+          post(url, 'kv/put', { key: btoa(`${round}/${i}`), value: 'eA==' }),
         ),
       );
       const { code, log } = await serving.end(signal);

@@ -1,8 +1,8 @@
 import { Writable } from 'node:stream';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import type { SuccessResponse } from '../../../core/api/rpcs.ts';
-import { allUnreadBytesMax, responseBytesPerTurn, responseChunkBytes } from '../../../core/limits.ts';
+import { allUnreadBytesMax, responseBytesPerIteration, responseChunkBytes } from '../../../core/limits.ts';
 import { ResponseScheduler, ResponseWriter, UnreadResponses } from '../../../core/serve/host/responses.ts';
 
 const large = 'x'.repeat(responseChunkBytes);
@@ -27,21 +27,21 @@ function open(scheduler: ResponseScheduler, chunkCount: number, { connection = {
   return { state, stream, writer };
 }
 
-async function turns(count: number): Promise<void> {
-  for (let i = 0; i < count; i++) await nextTurn();
+async function iterations(count: number): Promise<void> {
+  for (let i = 0; i < count; i++) await nextIteration();
 }
 
 describe('ResponseWriter', () => {
-  it('shares one budget per turn fairly between connections', async () => {
+  it('shares one budget per iteration fairly between connections', async () => {
     const [scheduler, connection] = [new ResponseScheduler(), {}];
     const busy = Array.from({ length: 200 }, () => open(scheduler, 1, { connection }));
     const [medium, small] = [open(scheduler, 1), open(scheduler, 0)];
     small.writer.write('small', ['small']);
     expect(small.state.received).toBe('small');
-    await nextTurn();
+    await nextIteration();
     expect(medium.state.received).toBe(large);
     expect(busy.reduce((sum, { state }) => sum + state.encodedBytes, 0)).toBeLessThanOrEqual(
-      2 * responseBytesPerTurn,
+      2 * responseBytesPerIteration,
     );
   });
 
@@ -49,23 +49,23 @@ describe('ResponseWriter', () => {
     const { state, stream, writer } = open(new ResponseScheduler(), 50);
     writer.write('small', ['small']);
     writer.end('end');
-    await turns(20);
+    await iterations(20);
     expect(state.received.slice(50 * large.length)).toBe('smallend');
     expect(stream.writableEnded).toBe(true);
   });
 
   it('encodes one chunk for a client that does not read', async () => {
     const { state } = open(new ResponseScheduler(), 1000, { isReading: false });
-    await turns(10);
+    await iterations(10);
     expect(state.encodedBytes).toBe(large.length);
   });
 
   it('stops encoding when the client disconnects', async () => {
     const { state, stream } = open(new ResponseScheduler(), 1000);
-    await nextTurn();
+    await nextIteration();
     stream.destroy();
     const before = state.encodedBytes;
-    await turns(10);
+    await iterations(10);
     expect(state.encodedBytes).toBe(before);
   });
 });

@@ -83,18 +83,18 @@ describe('a served member', () => {
     session.close();
   });
 
-  it('spreads the responses of one sync over several turns', async () => {
+  it('spreads the responses of one sync over several event loop iterations', async () => {
     const put = { key: fromText('a'), value: fromText('1') };
-    let [given, givenAfterTurn] = [0, 0];
+    let [given, givenAfterIteration] = [0, 0];
     const requests = Array.from({ length: 200 }, async () => {
       await detcd.served.host.request({ kind: 'put', put }, undefined);
-      if (given++ === 100) setImmediate(() => (givenAfterTurn = given));
+      if (given++ === 100) setImmediate(() => (givenAfterIteration = given));
     });
     // Freeze the clock so that no response becomes overdue.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
     await Promise.all(requests).finally(() => clock.mockRestore());
-    expect(givenAfterTurn).toBeGreaterThan(100);
-    expect(givenAfterTurn).toBeLessThan(110);
+    expect(givenAfterIteration).toBeGreaterThan(100);
+    expect(givenAfterIteration).toBeLessThan(110);
   });
 
   it('returns etcd’s error codes and messages', async () => {

@@ -54,7 +54,7 @@ describePage('a beginner’s path', (stage) => {
 
       await page.locator('.home-actions .filled').click();
       const goOn = async (): Promise<void> => {
-        const next = await page.waitForSelector('.lesson-show, .lesson-turn .primary');
+        const next = await page.waitForSelector('.lesson-show, .lesson-nav .primary');
         await page.waitForSelector('.ring-machines circle');
         await look();
         if (unknown.length === 0) return;

@@ -69,8 +69,8 @@ describePage('the picture of a lesson', (stage) => {
     async ({ id, steps, view, lang, theme }) => {
       const url = `${stage.home}?lang=${lang}&theme=${theme}#lesson=${id}`;
       const { page, errors } = await stage.browser.open(url, { reducedMotion: 'reduce' });
-      for (let turn = 0; turn < 2 * steps.length; turn++) {
-        const [step, isAnswered] = [Math.floor(turn / 2), turn % 2 === 1];
+      for (let phase = 0; phase < 2 * steps.length; phase++) {
+        const [step, isAnswered] = [Math.floor(phase / 2), phase % 2 === 1];
         await page.waitForSelector(isAnswered ? '.lesson-answer' : '.choice:enabled');
         await page.waitForSelector('.ring-machines circle, .member-view[data-step]', { state: 'attached' });
         const text = (await page.locator('.lesson > h3 ~ p').first().textContent()) ?? '';

@@ -19,7 +19,7 @@ async function finish(page: Page, steps: number): Promise<void> {
     await page.locator('.choice:enabled').first().click();
     await page.locator('.lesson-next').click();
   }
-  await page.locator('.lesson-turn a').click();
+  await page.locator('.lesson-nav a').click();
   await atStep(page, 1);
 }
 

@@ -47,12 +47,12 @@ describePage('the stage on a phone', (stage) => {
     await page.goto(`${stage.home}?lang=${lang}&theme=${theme}`);
     await page.locator('a[href="#lesson=agree"]').click();
     for (const steps of [4, 2, 2, 2, 3, 3]) {
-      for (let turn = 0; turn < 2 * steps; turn++) {
-        await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
+      for (let phase = 0; phase < 2 * steps; phase++) {
+        await page.waitForSelector(phase % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
         expect(await hardToRead(page), page.url()).toEqual([]);
-        await page.locator(turn % 2 === 0 ? '.lesson-show' : '.lesson-next').click();
+        await page.locator(phase % 2 === 0 ? '.lesson-show' : '.lesson-next').click();
       }
-      await page.locator('.lesson-turn a').click();
+      await page.locator('.lesson-nav a').click();
     }
     // Also check a lesson that draws five Raft logs, a step about the second of a lesson's two runs, and the
     // animation outside a lesson.
@@ -342,8 +342,8 @@ describePage('the stage', (stage) => {
     ] as const;
     for (const [title, steps, notYetTaught] of lessons) {
       await page.getByRole('heading', { name: title, exact: true, level: 2 }).waitFor();
-      for (let turn = 0; turn < 2 * steps; turn++) {
-        await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
+      for (let phase = 0; phase < 2 * steps; phase++) {
+        await page.waitForSelector(phase % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
         await page.waitForSelector('.ring-machines circle');
         const text = await page.locator('.run').innerText();
         expect([unknown.exec(text)?.[0], notYetTaught.exec(text)?.[0]], text).toEqual([undefined, undefined]);

@@ -6,7 +6,7 @@ import { decimalSum } from '../../../sim/checkers/objects/decimal.ts';
 
 const given = (file: string): string => readFileSync(new URL(`given/${file}`, import.meta.url), 'utf8');
 
-function inTurn(
+function oneByOne(
   ...operations: readonly (readonly [verb: string, request: string, response?: string])[]
 ): string {
   return operations
@@ -18,7 +18,7 @@ function inTurn(
 }
 
 it('a guessed model comes with the others that fit', () => {
-  const overtaken = inTurn(['enqueue', '1'], ['enqueue', '2'], ['dequeue', 'nil', '2']);
+  const overtaken = oneByOne(['enqueue', '1'], ['enqueue', '2'], ['dequeue', 'nil', '2']);
   expect(checkRecording(overtaken)).toMatchObject({
     verdict: 'passed',
     model: 'unordered-queue',
@@ -28,14 +28,14 @@ it('a guessed model comes with the others that fit', () => {
     verdict: 'failed',
     otherModels: [],
   });
-  expect(checkRecording(inTurn(['write', '1']))).toMatchObject({ model: 'registers', otherModels: [] });
+  expect(checkRecording(oneByOne(['write', '1']))).toMatchObject({ model: 'registers', otherModels: [] });
 });
 
 it('only a passed linearizability check is called linearizable', () => {
-  const set = inTurn(['add', '1'], ['read', 'nil', '#{1}']);
+  const set = oneByOne(['add', '1'], ['read', 'nil', '#{1}']);
   expect(checkRecording(set)).toMatchObject({ verdict: 'passed', isLinearizable: false });
   expect(checkRecording(set, { model: 'linearizable-set' }).isLinearizable).toBe(true);
-  expect(checkRecording(inTurn(['txn', '[[:append 1 1]]'], ['txn', '[[:r 1 [1]]]']))).toMatchObject({
+  expect(checkRecording(oneByOne(['txn', '[[:append 1 1]]'], ['txn', '[[:r 1 [1]]]']))).toMatchObject({
     verdict: 'passed',
     isLinearizable: false,
   });

@@ -6,8 +6,8 @@ it('draws an arrow for a Raft message, and none for a TCP segment of upstream', 
   const hasArrow = (type: string | undefined): boolean => {
     const past = { messageOf: () => ({ type }), placeOf: () => ({ lane: 1, atNs: 0, order: 0 }) };
     const account = new Account(past as unknown as Past);
-    account.addMessage(0, Rank.turn);
-    return account.hasTurn;
+    account.addMessage(0, Rank.pivot);
+    return account.hasPivot;
   };
   expect(['MsgProp', undefined].map(hasArrow)).toEqual([true, false]);
 });

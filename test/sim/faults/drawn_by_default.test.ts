@@ -57,7 +57,7 @@ it('has each fault of the registry either in a default run or in the reference',
   const drawn = new Set([
     ...drawnIn(60, { 'store.js': store }, (program) => ({
       ...common,
-      // That strategy would take turns from the rarest conditions.
+      // That strategy would take time from the rarest conditions.
       nemesis: { strategies: ['!rare-moment'] },
       machines: {
         a: program('store.js', { env: { PEER: 'b' } }),

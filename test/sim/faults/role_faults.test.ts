@@ -93,7 +93,7 @@ describe('a group without roles', () => {
 
 describe('the default nemesis', () => {
   it(
-    'isolates new leaders at once, leaves turns to other faults, and its faults replay',
+    'isolates new leaders at once, leaves time for other faults, and its faults replay',
     { tags: 'slow' },
     () => {
       const infos = runAll();

@@ -69,7 +69,7 @@ describe("a service's row", () => {
     run: () => nap(nemesis, 1),
   }));
 
-  it('takes all turns of one seed in six if it needs repetition', { tags: 'slow' }, () => {
+  it('is the only one played in one seed in six if it needs repetition', { tags: 'slow' }, () => {
     for (const seed of [4, 10, 1006]) {
       const { strategies, faultSchedule } = run(napping, { seed });
       expect([strategies, faultSchedule.length > 200]).toEqual([['nap'], true]);

@@ -49,7 +49,7 @@ async function search(
   more: Partial<SeedSearch<string>> = {},
 ) {
   const [here, reported] = [[] as string[], [] as string[]];
-  let [open, turn, isTrusted] = [0, 0, true];
+  let [open, started, isTrusted] = [0, 0, true];
   const { passes, failure } = await searchSeeds<string>({
     saved: [],
     fresh: range(30).values(),
@@ -66,7 +66,7 @@ async function search(
         return isTrusted && open < room;
       },
       async run(seed) {
-        const { ticks, does } = behaviours[turn++ % behaviours.length] as Behaviour;
+        const { ticks, does } = behaviours[started++ % behaviours.length] as Behaviour;
         open++;
         if (does === 'hangs') await new Promise(() => undefined);
         for (let left = ticks; left >= 0; left--) await tick(); // oxlint-disable-line no-await-in-loop

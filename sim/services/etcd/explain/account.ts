@@ -17,8 +17,8 @@ import type { Past, RaftMessage } from './past.ts';
 export const Rank = {
   /** The step breaks a rule by itself, as does an acknowledgement of an entry that is not synced. */
   flaw: 4,
-  /** The object's life takes a turn here that the violation needs. */
-  turn: 3,
+  /** The step changes the object's life in a way that the violation needs. */
+  pivot: 3,
   /** A regular stage of its life. */
   stage: 2,
   context: 1,
@@ -40,9 +40,9 @@ export class Account {
     this.past = past;
   }
 
-  /** Whether a turn in the life of some object has been found. */
-  get hasTurn(): boolean {
-    return [...this.steps.values()].some(({ rank }) => rank >= Rank.turn);
+  /** Whether a pivotal step in the life of some object has been found. */
+  get hasPivot(): boolean {
+    return [...this.steps.values()].some(({ rank }) => rank >= Rank.pivot);
   }
 
   /** Adds a step at a journal record or a trace event. Does nothing for undefined and for -1. */

@@ -38,9 +38,9 @@ export function followEntry(account: Account, index: number, term: number): void
   const commit = commitOf(past, index, term);
   const losses = lossesOf(past, index, term);
   const lossEvents = losses.map((loss) => shownEventOf(past, loss)).sort((a, b) => a - b);
-  addAppend(account, first, index, Rank.turn);
+  addAppend(account, first, index, Rank.pivot);
   account.addOperationOf(index, lossEvents[0]);
-  if (commit >= 0) addCommit(account, commit, index, Rank.turn);
+  if (commit >= 0) addCommit(account, commit, index, Rank.pivot);
   const acks = appends.flatMap((append) => acknowledgementOf(past, append, index) ?? []);
   const early = acks.filter((ack) => !past.isSynced(past.laneOf(ack), index, ack));
   const isOfLoser = (ack: number): boolean => losses.some((loss) => loss.lane === past.laneOf(ack));
@@ -61,7 +61,7 @@ export function followEntry(account: Account, index: number, term: number): void
     .toSorted((a, b) => hasAcknowledged(b) - hasAcknowledged(a))
     .slice(0, listedMax)
     .entries())
-    addLoss(account, loss, index, at === 0 ? Rank.turn : Rank.stage);
+    addLoss(account, loss, index, at === 0 ? Rank.pivot : Rank.stage);
   for (const ack of acks.filter(isOfLoser)) if (!early.includes(ack)) account.addMessage(ack, Rank.context);
   if (commit >= 0 && elected !== undefined) followVoters(account, commit, elected);
   const lastHeld = Math.max(first, ...appends.filter((append) => append < (losses[0]?.event ?? Infinity)));
@@ -275,7 +275,7 @@ export function addElection(account: Account, elected: number, missing?: number)
   };
   account.add(
     elected,
-    Rank.turn,
+    Rank.pivot,
     missing === undefined
       ? msg('etcd-step/elected', 'is elected in term {term} by {votes}', fields)
       : msg('etcd-step/elected-without', 'is elected in term {term} without entry {index}, by {votes}', {

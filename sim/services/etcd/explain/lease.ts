@@ -67,7 +67,7 @@ export function followLease(account: Account, lease: LeaseId): void {
   for (const timer of shown)
     account.add(
       timer,
-      timer === expired || timer === timers.at(-1) ? Rank.turn : Rank.stage,
+      timer === expired || timer === timers.at(-1) ? Rank.pivot : Rank.stage,
       describeTimer(timer),
     );
   const refusal = past.records('renewal').find((each) => each.lease === lease && each.ttl === 0);
@@ -76,7 +76,7 @@ export function followLease(account: Account, lease: LeaseId): void {
     const index = grants[0]?.entry.index ?? 0;
     account.add(
       refusal,
-      Rank.turn,
+      Rank.pivot,
       applied < index
         ? msg(
             'etcd-step/lease-unapplied',
@@ -118,7 +118,7 @@ function addRevocation(account: Account, lease: LeaseId, revocation: JournalReco
   const [forward, append] = [past.records('forward').find(revokes), past.records('append').find(revokes)];
   const isForwarded = forward !== undefined && forward.order < (append?.order ?? Infinity);
   const proposal = isForwarded ? forward : append;
-  if (revocation !== undefined) addApply(account, revocation, Rank.turn);
+  if (revocation !== undefined) addApply(account, revocation, Rank.pivot);
   const operation = past
     .records('response')
     .find(({ index }) => index === revocation?.entry.index)?.operation;
@@ -129,7 +129,7 @@ function addRevocation(account: Account, lease: LeaseId, revocation: JournalReco
   if (isRequested || past.cluster.clients.length === 0) return undefined;
   account.add(
     proposal,
-    isForwarded ? Rank.flaw : Rank.turn,
+    isForwarded ? Rank.flaw : Rank.pivot,
     isForwarded
       ? msg(
           'etcd-step/lease-forwards',
@@ -158,7 +158,7 @@ function addCheckpoints(account: Account, lease: LeaseId): void {
   const { append, index, seconds } = last;
   account.add(
     past.justAfter(append.order),
-    Rank.turn,
+    Rank.pivot,
     seconds === 0
       ? msg(
           'etcd-step/lease-clears',
@@ -205,14 +205,14 @@ function addOverdue(account: Account, { lane, dueNs, lease }: Timer): void {
   if (batch.size < due.size)
     account.add(
       first,
-      Rank.turn,
+      Rank.pivot,
       msg(
         'etcd-step/lease-others',
         '{due} leases have come due, and in this round it revokes only {leases}',
         { due: due.size, leases: [...batch].slice(0, 4).map(String) },
       ),
     );
-  addOrigin(account, lane, Rank.turn);
+  addOrigin(account, lane, Rank.pivot);
 }
 
 function leaseBars(

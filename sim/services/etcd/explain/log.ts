@@ -53,16 +53,16 @@ function addTruncation(account: Account, truncation: EntryLoss, index = truncati
         'removes {entries} from its log, and appends entry {first} of term {term}',
         { entries, first, term: past.termAt(lane, first, event) },
       );
-  account.add(event, isFlaw ? Rank.flaw : Rank.turn, label);
+  account.add(event, isFlaw ? Rank.flaw : Rank.pivot, label);
   const cause = past.causeOf(event);
-  if (past.isDelivery(cause)) addDelivery(account, cause, isFlaw ? Rank.turn : Rank.stage);
+  if (past.isDelivery(cause)) addDelivery(account, cause, isFlaw ? Rank.pivot : Rank.stage);
   const since = past.sourceOf(lane, index, event - 1);
   if (past.trace.kinds[since] === Kind.append) addAppend(account, since, index, Rank.stage);
   const ack = past.sends('MsgAppResp', lane).findLast((send) => {
     const message = send > since && send < event && past.messageOf(send);
     return message !== false && !message.isRejection && message.index >= index;
   });
-  account.addMessage(ack, isFlaw ? Rank.turn : Rank.context);
+  account.addMessage(ack, isFlaw ? Rank.pivot : Rank.context);
 }
 
 /**
@@ -92,7 +92,7 @@ export function followReadBack(account: Account, lane: LaneId): boolean {
         : msg('etcd-step/other-term', 'term {term} there', { term: termAt(index) });
     account.add(
       read,
-      Rank.turn,
+      Rank.pivot,
       msg(
         'etcd-step/reads-back',
         'reading its WAL back gives another log: entry {index} of term {term}, but the log that it last wrote has {own}',

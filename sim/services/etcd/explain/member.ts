@@ -102,7 +102,7 @@ export function addRestart(account: Account, lane: LaneId, upTo: number, rank: R
     lane,
     past.lastOn('boot', lane, boot - 1),
     boot,
-    rank === Rank.turn ? Rank.stage : Rank.context,
+    rank === Rank.pivot ? Rank.stage : Rank.context,
   );
 }
 
@@ -160,7 +160,7 @@ export function addDiskFaults(account: Account, lane: LaneId, upTo: number, file
   if (lie !== undefined)
     account.add(
       lie,
-      Rank.turn,
+      Rank.pivot,
       msg('etcd-step/lying-sync', 'fsync of {file} reports success, but persists nothing', {
         file: fileName(trace.text(lie, 1)),
       }),
@@ -168,7 +168,7 @@ export function addDiskFaults(account: Account, lane: LaneId, upTo: number, file
   for (const event of faults.filter((each) => !isLie(each)).slice(-2))
     account.add(
       event,
-      Rank.turn,
+      Rank.pivot,
       msg('etcd-step/disk-fault', 'disk fault: {fault} in {file} at byte {offset}', {
         fault: trace.text(event, 0),
         file: fileName(trace.text(event, 1)),
@@ -216,7 +216,7 @@ export function followFiles(account: Account, lane: LaneId): boolean {
     .all('rename', lane)
     .filter((event) => event > (moves[0] ?? end) && (isGone || targets.has(trace.text(event, 1))));
   for (const event of [...moves, ...later.slice(-3)])
-    addMove(account, event, isGone || writes.length === 0 ? Rank.turn : Rank.context);
+    addMove(account, event, isGone || writes.length === 0 ? Rank.pivot : Rank.context);
   const since = Math.min(...moves, ...writes.slice(-1));
   for (const delivery of past
     .deliveries('MsgSnap', lane)
@@ -288,7 +288,7 @@ function addWrites(account: Account, writes: readonly number[], end: number): vo
               'at commit index {commit}, writes entries or hard state at bytes {from} to {to} of {file} ({fate})',
               { ...fields, commit },
             );
-    account.add(write, write === own[over] ? Rank.flaw : Rank.turn, label);
+    account.add(write, write === own[over] ? Rank.flaw : Rank.pivot, label);
     if (write === own[over]) addRestart(account, lane, write, Rank.stage);
   }
 }
@@ -317,7 +317,7 @@ function addPageWrites(
   ];
   const live = new Set(commits[0]?.filter((write) => !isMeta(write)).flatMap(pagesOf));
   for (const [at, commit] of commits.entries()) {
-    const rank = at === 0 ? Rank.stage : Rank.turn;
+    const rank = at === 0 ? Rank.stage : Rank.pivot;
     const [meta, data] = [commit.find(isMeta), commit.filter((write) => !isMeta(write))];
     const [pages, first] = [data.flatMap(pagesOf), data[0]];
     const reused = at === 0 ? [] : pages.filter((page) => live.has(page));
@@ -384,7 +384,7 @@ export function followLastInput(account: Account, lane: LaneId): boolean {
   const [first] = own;
   if (first === undefined) return false;
   const input = own.find((event) => past.isDelivery(event));
-  if (input !== undefined) addDelivery(account, input, Rank.turn);
+  if (input !== undefined) addDelivery(account, input, Rank.pivot);
   else {
     // A response leaves once the disk has synced, in another input than the request.
     const last = past.all('deliver', lane).findLast((event) => past.isDelivery(event));
@@ -398,7 +398,7 @@ export function followLastInput(account: Account, lane: LaneId): boolean {
       'is {role} in term {term}: log up to {lastIndex}, commit {commit}, applied {applied}',
       { role, term, lastIndex, commit, applied },
     );
-    account.add(past.justAfter(first), Rank.turn, label);
+    account.add(past.justAfter(first), Rank.pivot, label);
   }
   for (const send of own.filter((event) => trace.kinds[event] === Kind.send).slice(0, 2))
     account.addMessage(send, Rank.stage);

@@ -55,7 +55,7 @@ export function followLastRound(account: Account, stuck: readonly number[]): voi
     .sort((a, b) => weightOf(b) - weightOf(a))
     .slice(0, 3)) {
     const { lane, delivery, request, response } = round;
-    const rank = weightOf(round) > 0 ? Rank.turn : Rank.context;
+    const rank = weightOf(round) > 0 ? Rank.pivot : Rank.context;
     account.addMessage(request.order, rank);
     account.addMessage(response?.order, rank);
     const status = past.statusAt(lane, delivery);
@@ -128,7 +128,7 @@ function addReplication(account: Account, lane: LaneId): void {
   const member = past.nameOf(lane);
   account.add(
     progress,
-    Rank.turn,
+    Rank.pivot,
     state === 'snapshot'
       ? msg(
           'etcd-step/awaits-snapshot',
@@ -141,11 +141,11 @@ function addReplication(account: Account, lane: LaneId): void {
         }),
   );
   if (state !== 'snapshot') return;
-  addOrigin(account, lane, Rank.turn);
+  addOrigin(account, lane, Rank.pivot);
   account.addMessage(
     past
       .sends('MsgAppResp', lane)
       .find((send) => send > order && past.messageOf(send).index >= pendingSnapshot),
-    Rank.turn,
+    Rank.pivot,
   );
 }

@@ -107,7 +107,7 @@ export function addCitedWrites(account: Account): void {
     const apply = past
       .records('apply', lane)
       .findLast((each) => each.order <= order && each.entry.index === index);
-    if (apply !== undefined) addApply(account, apply, Rank.turn);
+    if (apply !== undefined) addApply(account, apply, Rank.pivot);
   }
 }
 
@@ -136,9 +136,9 @@ export function followOperations(account: Account): void {
   for (const apply of applies
     .filter(({ error, changes }) => error !== undefined && changes.length > 0)
     .slice(-1))
-    addApply(account, apply, Rank.turn);
+    addApply(account, apply, Rank.pivot);
   const own = applies.findLast(({ entry }) => entry.index === index);
-  if (own !== undefined) addApply(account, own, Rank.turn);
+  if (own !== undefined) addApply(account, own, Rank.pivot);
   else if (request.kind === 'range' || request.kind === 'txn') addServed(account, response, Rank.stage);
   const keys = new Set(applies.filter(isRelevant).flatMap(({ changes }) => changes.map(({ kv }) => kv.key)));
   addKeyChanges(account, lane, keys, own?.order ?? order, 3, Rank.stage);
@@ -231,7 +231,7 @@ function addConfirmation(account: Account, place: Place, arrival: number): void 
     place,
     (commitTerm > 0 && commitTerm < term) || (peers.length === 0 && status.configuration.voters.length > 1)
       ? Rank.flaw
-      : Rank.turn,
+      : Rank.pivot,
     commitTerm > 0 && commitTerm < term
       ? msg(
           'etcd-step/confirms-early',
@@ -279,15 +279,15 @@ export function followClients(account: Account, clients: readonly number[]): voi
     if (write?.apply === undefined) continue;
     const { lane, entry, changes } = write.apply;
     account.addOperation(write.response.operation);
-    addKeyChanges(account, lane, new Set(changes.map(({ kv }) => kv.key)), past.end, 2, Rank.turn);
+    addKeyChanges(account, lane, new Set(changes.map(({ kv }) => kv.key)), past.end, 2, Rank.pivot);
     const append = past
       .records('append')
       .find(({ entries }) => entries.some(({ index, term }) => index === entry.index && term === entry.term));
     const commit = commitOf(past, entry.index, entry.term);
     if (append === undefined || commit < 0 || past.timeOf(commit) - append.atNs < slowCommitNs) continue;
-    addAppend(account, append.order, entry.index, Rank.turn);
-    addCommit(account, commit, entry.index, Rank.turn);
-    followChanges(account, lane, Rank.turn, append.order);
+    addAppend(account, append.order, entry.index, Rank.pivot);
+    addCommit(account, commit, entry.index, Rank.pivot);
+    followChanges(account, lane, Rank.pivot, append.order);
   }
 }
 
@@ -304,14 +304,14 @@ function followUncommitted(account: Account, operation: number | undefined): boo
   if (append === undefined || entry === undefined || commitOf(past, entry.index, entry.term) >= 0)
     return false;
   const [{ lane }, { index }] = [append, entry];
-  addAppend(account, append.order, index, Rank.turn);
-  followChanges(account, lane, Rank.turn, append.order);
+  addAppend(account, append.order, index, Rank.pivot);
+  followChanges(account, lane, Rank.pivot, append.order);
   const last = Math.floor(past.end);
   const label = msg('etcd-step/uncommitted', 'has still not committed entry {index}: {copies}', {
     index,
     copies: describeCopies(past, lane, index, last),
   });
-  account.add({ ...past.justAfter(last), lane }, Rank.turn, label);
+  account.add({ ...past.justAfter(last), lane }, Rank.pivot, label);
   account.figures.push(...statusTable(past, [lane]));
   return true;
 }
@@ -337,7 +337,7 @@ export function followPermissions(account: Account): void {
   if (responses[0]?.response.canceled !== false) return;
   account.add(
     request,
-    Rank.turn,
+    Rank.pivot,
     msg('etcd-step/allows-watch', 'accepts a watch of {client} on {keys}', {
       client: past.nameOf(client),
       keys: describeKeys(create.key, create.range_end),

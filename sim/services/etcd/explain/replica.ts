@@ -123,7 +123,7 @@ function addDivergence(
             other: nearest.entry.index,
           }),
     );
-    addOrigin(account, state.lane, Rank.turn, state.order);
+    addOrigin(account, state.lane, Rank.pivot, state.order);
     // The entries between the two states are those that the member skips or applies twice.
     const [low = index, high = index] = [index, nearest?.entry.index ?? index].sort((a, b) => a - b);
     const own = past

@@ -78,7 +78,7 @@ export function explainUserProperty(
   const lease = leaseBehind(account.past, calls, shown, changes);
   if (lease !== undefined) followLeaseOfClient(account, lease);
   else if (surprising.length === 0) addLastChanges(account, changes);
-  return account.hasTurn ? account.finish(firingsOf(account.past), operationsMax) : null;
+  return account.hasPivot ? account.finish(firingsOf(account.past), operationsMax) : null;
 }
 
 /** Returns the first apply of each entry that has changed one of the keys. */
@@ -92,7 +92,7 @@ function changesOf(past: Past, isRead: KeyFilter): Apply[] {
 
 function addLastChanges(account: Account, changes: readonly Apply[]): void {
   for (const apply of changes.slice(-changesMax)) {
-    addApply(account, apply, Rank.turn);
+    addApply(account, apply, Rank.pivot);
     account.addOperationOf(apply.entry.index);
   }
 }
@@ -207,7 +207,7 @@ function followUnknownWrite(
     (call) => call.client === unknown.client && call.id > unknown.id && applyOf(call) !== undefined,
   );
   const shown = next === undefined ? [unknown] : [unknown, next];
-  for (const call of shown) addApply(account, applyOf(call) as Apply, Rank.turn);
+  for (const call of shown) addApply(account, applyOf(call) as Apply, Rank.pivot);
   return shown;
 }
 
@@ -252,5 +252,5 @@ function followLeaseOfClient(account: Account, lease: LeaseId): void {
   const elected = past.elections.findLast((event) => event < (promotion?.order ?? 0));
   if (elected !== undefined) addElection(account, elected);
   const expiry = expiryOf(past, lease);
-  if (expiry !== undefined) account.add(expiry, Rank.turn, expiry.label);
+  if (expiry !== undefined) account.add(expiry, Rank.pivot, expiry.label);
 }

@@ -143,7 +143,7 @@ function followEntries(account: Account, members: readonly LaneId[]): boolean {
   const own = typeof term === 'number' ? term : held.find((each) => each > 0);
   if (own === undefined) return false;
   followEntry(account, index, own);
-  return account.hasTurn;
+  return account.hasPivot;
 }
 
 /** Follows the first entry in which two members' logs differ. */
@@ -167,7 +167,7 @@ function followUnapplied(account: Account, lane: LaneId): void {
   const entry = past.entryAt(lane, applied + 1, past.end);
   if (entry === undefined || !past.strings.some((text) => text.includes(entryName(entry)))) return;
   const append = past.sourceOf(lane, entry.index, past.end);
-  if (past.trace.kinds[append] === Kind.append) addAppend(account, append, entry.index, Rank.turn);
+  if (past.trace.kinds[append] === Kind.append) addAppend(account, append, entry.index, Rank.pivot);
   const request = requestOf(entry) as ClientRequest | undefined;
   const affects = ({ key, lease }: KeyValue): boolean =>
     request?.kind === 'lease_revoke'
@@ -187,7 +187,7 @@ function followMembers(account: Account, lane: LaneId, others: readonly number[]
     addDiskFaults(account, lane, past.end);
     account.add(
       past.lastOn('crash', lane) < 0 ? -1 : past.lastOn('boot', lane),
-      Rank.turn,
+      Rank.pivot,
       msg('etcd-step/starts', 'restarts from its disk'),
     );
     return;

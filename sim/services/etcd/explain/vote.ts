@@ -22,7 +22,7 @@ export function followDoubleVote(account: Account): void {
       msg('etcd-step/votes-again', 'votes a second time in term {term}, for {candidate}', fields),
     );
     if (past.lastOn('boot', past.laneOf(vote), vote) > first)
-      addOrigin(account, past.laneOf(vote), Rank.turn, vote);
+      addOrigin(account, past.laneOf(vote), Rank.pivot, vote);
     return;
   }
 }
@@ -33,7 +33,7 @@ export function followVote(account: Account, vote: number): void {
   const { trace } = past;
   if (vote < 0) return;
   const fields = { candidate: `n${trace.arg(vote, 1)}`, term: trace.arg(vote, 0) };
-  account.add(vote, Rank.turn, msg('etcd-step/casts-vote', 'votes for {candidate} in term {term}', fields));
+  account.add(vote, Rank.pivot, msg('etcd-step/casts-vote', 'votes for {candidate} in term {term}', fields));
   const send = sendOf(account, vote);
   if (send === undefined) return;
   const isSynced = past.hasSyncedWal(past.laneOf(vote), vote, send);

@@ -50,24 +50,24 @@ export function followWatch(account: Account, watch: RecordedWatch): void {
   if (created === undefined) return followFromOutside(account, watch, watchEvents);
   account.figures.push(comparisonTable(rows, wrong));
   const { lane } = created;
-  addCreation(account, created, Rank.turn);
+  addCreation(account, created, Rank.pivot);
   const change = past
     .records('apply', lane)
     .find(({ replica, changes }) => replica.revision === wrong?.revision && changes.length > 0);
   if (change !== undefined) {
-    addApply(account, change, Rank.turn);
+    addApply(account, change, Rank.pivot);
     account.addOperationOf(change.entry.index);
   }
   const since = Math.min(change?.order ?? created.order, created.order);
   addCompaction(account, lane, since, wrong);
   if (Math.max(past.lastOn('boot', lane), past.lastOn('snapshotInstalled', lane)) > since)
-    addOrigin(account, lane, Rank.turn);
+    addOrigin(account, lane, Rank.pivot);
   const own = JSON.stringify(keyRange(watch.request.key, watch.request.range_end));
   const watchers = past.records('watcher', lane).filter(({ order }) => order > created.order);
   const isOwn = (each: JournalRecord<'watcher'>): boolean =>
     each.client === client && JSON.stringify(each.range) === own;
   for (const watcher of watchers.filter(isOwn).slice(-3))
-    addWatcher(account, watcher, watcher.next === watcher.before ? Rank.stage : Rank.turn);
+    addWatcher(account, watcher, watcher.next === watcher.before ? Rank.stage : Rank.pivot);
   // The watchers that are behind catch up together, in one pass over the history.
   const others = past
     .records('watcher', lane)
@@ -87,7 +87,7 @@ export function followWatch(account: Account, watch: RecordedWatch): void {
   if (sent !== undefined)
     account.add(
       sent,
-      Rank.turn,
+      Rank.pivot,
       msg('etcd-step/reports-progress', 'reports progress up to revision {revision}', {
         revision: sent.response.header.revision,
       }),
@@ -120,8 +120,8 @@ function followFromOutside(
     .records('watchResponse')
     .findLast(({ client, order }) => client === past.laneOf(last) && order < last);
   if (sent === undefined) return;
-  account.add(sent, Rank.turn, msg('etcd-step/serves-watch', 'serves watch {watch}', { watch }));
-  addOrigin(account, sent.lane, Rank.turn);
+  account.add(sent, Rank.pivot, msg('etcd-step/serves-watch', 'serves watch {watch}', { watch }));
+  addOrigin(account, sent.lane, Rank.pivot);
 }
 
 function addReceived(
@@ -144,7 +144,7 @@ function addReceived(
       revisions.length > 4 ? [...revisions.slice(0, 2), '\u2026', revisions.at(-1) ?? 0] : revisions;
     account.add(
       event,
-      at === received.length - 1 ? Rank.turn : Rank.context,
+      at === received.length - 1 ? Rank.pivot : Rank.context,
       msg('etcd-step/watch-receives', 'watch {watch} receives revision {revisions}', {
         watch,
         revisions: listed,
@@ -193,7 +193,7 @@ function addCompaction(account: Account, lane: LaneId, since: number, wrong: Com
     .records('apply', lane)
     .findLast(({ entry, error }) => requestOf(entry)?.kind === 'compact' && error === undefined);
   if (compaction === undefined || compaction.order < since) return;
-  addApply(account, compaction, Rank.turn);
+  addApply(account, compaction, Rank.pivot);
   account.addOperationOf(compaction.entry.index);
   const key = wrong?.key;
   if (wrong === undefined || key === undefined) return;
@@ -210,7 +210,7 @@ function addCompaction(account: Account, lane: LaneId, since: number, wrong: Com
   if (gone === undefined) return;
   account.add(
     gone,
-    Rank.turn,
+    Rank.pivot,
     'site' in gone
       ? msg(
           'etcd-step/compacted-away',

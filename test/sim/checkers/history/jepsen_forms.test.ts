@@ -196,7 +196,7 @@ it.each([
  * Builds Jepsen events for sequential operations. Each is given as its function name (`:f`), its request
  * value and, if different, its response value.
  */
-function inTurn(...operations: readonly (readonly [string, string, string?])[]): string[] {
+function oneByOne(...operations: readonly (readonly [string, string, string?])[]): string[] {
   return operations.flatMap(([f, request, response = request]) => [
     `{:process 0, :type :invoke, :f :${f}, :value ${request}}`,
     `{:process 0, :type :ok, :f :${f}, :value ${response}}`,
@@ -218,10 +218,10 @@ describe.each([
     const keyed = (type: string, f: string, key: string, value: string): string =>
       `{:process 0, :type :${type}, :f :${f}, :key ${key}, :value ${value}}`;
     for (const history of [
-      (other: string) => inTurn(['write', `[${a} 5]`], ['read', `[${other} nil]`]),
-      (other: string) => inTurn(['txn', `[[:append ${a} 5]]`], ['txn', `[[:r ${other} nil]]`]),
-      (other: string) => inTurn(['txn', `[[:write ${a} 5]]`], ['txn', `[[:read ${other} nil]]`]),
-      (other: string) => inTurn(['acquire', `[${a} nil]`], ['acquire', `[${other} nil]`]),
+      (other: string) => oneByOne(['write', `[${a} 5]`], ['read', `[${other} nil]`]),
+      (other: string) => oneByOne(['txn', `[[:append ${a} 5]]`], ['txn', `[[:r ${other} nil]]`]),
+      (other: string) => oneByOne(['txn', `[[:write ${a} 5]]`], ['txn', `[[:read ${other} nil]]`]),
+      (other: string) => oneByOne(['acquire', `[${a} nil]`], ['acquire', `[${other} nil]`]),
       (other: string) => [
         ...['invoke', 'ok'].map((type) => keyed(type, 'put', a, '"x"')),
         ...['invoke', 'ok'].map((type) => keyed(type, 'get', other, '""')),
@@ -232,11 +232,11 @@ describe.each([
 
   it('are two values', () => {
     for (const history of [
-      (other: string) => inTurn(['write', a], ['read', 'nil', other]),
+      (other: string) => oneByOne(['write', a], ['read', 'nil', other]),
       (other: string) =>
-        inTurn(['txn', `[[:append 0 ${a}]]`], ['txn', '[[:r 0 nil]]', `[[:r 0 [${other}]]]`]),
-      (other: string) => inTurn(['enqueue', a], ['dequeue', 'nil', other]),
-      (other: string) => inTurn(['add', a], ['read', 'nil', `#{${other}}`]),
+        oneByOne(['txn', `[[:append 0 ${a}]]`], ['txn', '[[:r 0 nil]]', `[[:r 0 [${other}]]]`]),
+      (other: string) => oneByOne(['enqueue', a], ['dequeue', 'nil', other]),
+      (other: string) => oneByOne(['add', a], ['read', 'nil', `#{${other}}`]),
     ])
       expect(verdictsOf(history), history(b).join('\n')).toEqual(['passed', 'failed']);
   });
@@ -251,7 +251,7 @@ it('1 and "1" are two keys in JSON, too', () => {
 });
 
 it('a set in a queue is the same in any order', () => {
-  expect(check(inTurn(['enqueue', '#{1 2}'], ['dequeue', 'nil', '#{2 1}'])).verdict).toBe('passed');
+  expect(check(oneByOne(['enqueue', '#{1 2}'], ['dequeue', 'nil', '#{2 1}'])).verdict).toBe('passed');
 });
 
 describe('a response with a different value than its call', () => {
@@ -273,7 +273,7 @@ describe('a response with a different value than its call', () => {
     ['txn', '[[:write :x 1] [:read :x nil]]', '[[:read :x nil] [:write :x 1]]'],
     ['send', '[[:send 7 1]]', '[[:send 7 [0 2]]]'],
   ])('is refused with both lines: %s %s, returned %s', (f, request, response) => {
-    expect(() => check(inTurn([f, request, response]))).toThrow(/^line 2: expected .* its call in line 1,/);
+    expect(() => check(oneByOne([f, request, response]))).toThrow(/^line 2: expected .* its call in line 1,/);
   });
 
   it.each([
@@ -288,14 +288,14 @@ describe('a response with a different value than its call', () => {
     'only fills in what the call left open: %s %s, returned %s',
     (f, request, response, look, right, wrong) => {
       const verdicts = [right, wrong].map(
-        (seen) => check(inTurn([f, request, response], [look, 'nil', seen])).verdict,
+        (seen) => check(oneByOne([f, request, response], [look, 'nil', seen])).verdict,
       );
       expect(verdicts).toEqual(['passed', 'failed']);
     },
   );
 
   it('must be about the same object', () => {
-    expect(() => check(inTurn(['acquire', '[1 nil]', '[2 nil]']))).toThrow(
+    expect(() => check(oneByOne(['acquire', '[1 nil]', '[2 nil]']))).toThrow(
       'line 2: expected a response for key 1',
     );
   });
@@ -324,7 +324,7 @@ it('growing lists are parsed correctly', () => {
 });
 
 it('the long fork check scales linearly with the number of reads', { tags: 'long' }, () => {
-  const lines = Array.from({ length: 60_000 }, () => inTurn(['read', '[[:r 0 nil] [:r 1 nil]]'])).flat();
+  const lines = Array.from({ length: 60_000 }, () => oneByOne(['read', '[[:r 0 nil] [:r 1 nil]]'])).flat();
   const start = process.cpuUsage();
   expect(check(lines).verdict).toBe('passed');
   // The time would be quadratic if each read copied all earlier reads.

@@ -65,7 +65,7 @@ it('the check on columns agrees with that on objects', { tags: 'slow' }, () => {
 });
 
 /** Each operation is its `:f`, its call's fields, and those of its response if they differ. */
-const inTurn = (...operations: (readonly [string, string, string?])[]): string =>
+const oneByOne = (...operations: (readonly [string, string, string?])[]): string =>
   operations
     .flatMap(([f, call, response = call]) => [
       `{:process 0, :type :invoke, :f :${f}, ${call}}\n`,
@@ -86,7 +86,7 @@ it('strings with the same hash stay different', { tags: 'slow' }, () => {
     ['write', 'read'],
   ] as const) {
     const verdictOf = (seen: string): string =>
-      checkRecording(inTurn([write, `:value "${one}"`], [read, ':value nil', `:value "${seen}"`])).verdict;
+      checkRecording(oneByOne([write, `:value "${one}"`], [read, ':value nil', `:value "${seen}"`])).verdict;
     expect([one, other].map(verdictOf)).toEqual(['passed', 'failed']);
   }
 });
@@ -95,7 +95,7 @@ it.each([
   ['"shut"', 'passed'],
   ['"open"', 'failed'],
 ])('a compare-and-swap may be [key old new]: a read of %s has %s', (seen, verdict) => {
-  const text = inTurn(
+  const text = oneByOne(
     ['write', ':value ["door" "open"]'],
     ['write', ':value ["gate" "ajar"]'],
     ['cas', ':value ["door" "open" "shut"]'],
@@ -142,5 +142,5 @@ it.each<[string, ...(readonly [string, string, string?])[]]>([
   ],
   ['line 2: expected a response without a key', ['read', ':value nil', ':key 2']],
 ])('keys must be consistent: %s (%#)', (message, ...operations) => {
-  expect(() => checkRecording(inTurn(...operations))).toThrow(message);
+  expect(() => checkRecording(oneByOne(...operations))).toThrow(message);
 });

@@ -239,14 +239,14 @@ describe('small histories get the verdict that the definition of the guarantee g
       const target = all[draw(2 * all.length)];
       if (target !== undefined) target[target.process < 2 || draw(2) === 0 ? 'offset' : 'value'] = draw(5);
       const seen = (offset: number): boolean => polled.some((each) => each.offset === offset);
-      const inTurn = all.every((later, at) => {
+      const isSequential = all.every((later, at) => {
         const before = all.slice(0, at).findLast(({ process }) => process === later.process);
         if (before === undefined) return true;
         const isGap = upTo(later.offset).some((offset) => offset > before.offset && seen(offset));
         return before.offset < later.offset && (later.process < 2 || !isGap);
       });
       const wanted =
-        inTurn &&
+        isSequential &&
         all.every((a) => all.every((b) => (a.offset === b.offset) === (a.value === b.value))) &&
         polled.every(({ value }) => sent.some((each) => each.value === value)) &&
         sent.every(({ offset }) => seen(offset));

@@ -96,7 +96,7 @@ describe('the default swarm', { tags: 'slow' }, () => {
     expect(new Set(runs.slice(0, 150).map(({ scenario }) => scenario)).size).toBe(catalogue.length);
   });
 
-  it('can check the goals of every scenario no later than with equal turns', () => {
+  it('can check the goals of every scenario no later than with equal weights', () => {
     const { plan: defaultPlan, goalRuns } = options();
     const runs = [...swarmRuns({ ...(defaultPlan as SwarmPlan), runs: goalRuns * catalogue.length })];
     const fullRunsOf = (name: string) =>

@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { ProcessHost } from '../../../../sim/run/machines/process.ts';
 import type { ProcessMachine } from '../../../../sim/run/machines/process_machine.ts';
@@ -66,7 +66,7 @@ export async function withRealPort(
   try {
     for (let realMs = performance.now(); !state.isDone;) {
       const idleMs = (run.nextNs - run.nowNs) / nsPerMs;
-      if (idleMs < 1) await nextTurn();
+      if (idleMs < 1) await nextIteration();
       else
         await new Promise<void>((resolve) => {
           const timer = setTimeout(resolve, Math.min(idleMs, 1000));

@@ -5,7 +5,7 @@ import { encode, protocolVersion, TypeOid, uint16 } from '../../../../sim/servic
 import { StatementTap } from '../../../../sim/services/postgres/statement_tap.ts';
 import { formatSqlResult, type SqlResult } from '../../../../sim/trace/sql.ts';
 
-type Turn = readonly [side: 'onWrite' | 'onRead', ...messages: Uint8Array[]];
+type Transfer = readonly [side: 'onWrite' | 'onRead', ...messages: Uint8Array[]];
 
 const ready = (status: string) => encode('Z', Buffer.from(status));
 const error = (code: string, text: string) => encode('E', `C${code}`, `M${text}`, '');
@@ -16,7 +16,7 @@ const bind = (name: string, format: number, bytes: Uint8Array) =>
 const [execute, sync] = [encode('E', '', 0), encode('S')];
 const sslRequestCode = 80_877_103;
 
-const startup: Turn[] = [
+const startup: Transfer[] = [
   ['onWrite', encode('', sslRequestCode)],
   ['onRead', Buffer.from('N')],
   ['onWrite', encode('', protocolVersion, 'user', 'ann', ''), encode('p', 'SECRET')],
@@ -24,7 +24,7 @@ const startup: Turn[] = [
 ];
 
 /** Returns what the tap reports, given `size` bytes at a time. */
-function decode(turns: readonly Turn[], size: number): string[] {
+function decode(transfers: readonly Transfer[], size: number): string[] {
   const lines: string[] = [];
   const session = {
     begin: (text: string) => ({ facts: { text } }),
@@ -33,7 +33,7 @@ function decode(turns: readonly Turn[], size: number): string[] {
     endTransaction: () => lines.push('idle'),
   };
   const tap = new StatementTap(session as unknown as SqlSession, (pid) => lines.push(`pid ${pid}`));
-  for (const [side, ...messages] of [...startup, ...turns]) {
+  for (const [side, ...messages] of [...startup, ...transfers]) {
     const bytes = Buffer.concat(messages);
     for (let at = 0; at < bytes.length; at += size) tap[side](bytes.subarray(at, at + size));
   }
@@ -45,7 +45,7 @@ function decode(turns: readonly Turn[], size: number): string[] {
 describe.for([1, 1000])('the tap, with %i bytes at a time', (size) => {
   it('decodes binary values with the types of an earlier description', () => {
     const column = ['n', 0, uint16(0), TypeOid.int4, uint16(4), -1, uint16(0)];
-    const turns: Turn[] = [
+    const transfers: Transfer[] = [
       ['onWrite', parse('s', 'select $1 + 1 as n'), encode('D', 'Ss'), sync],
       ['onRead', encode('t', uint16(1), TypeOid.int4), encode('T', uint16(1), ...column), ready('T')],
       ['onWrite', bind('s', 1, Uint8Array.of(0, 0, 1, 0)), execute, sync],
@@ -56,17 +56,17 @@ describe.for([1, 1000])('the tap, with %i bytes at a time', (size) => {
         ready('T'),
       ],
     ];
-    expect(decode(turns, size)).toEqual(['select 256 + 1 as n => n=257']);
+    expect(decode(transfers, size)).toEqual(['select 256 + 1 as n => n=257']);
   });
 
   it('pairs pipelined batches, and blames a failed commit on the last statement', () => {
     const insert = (text: string) => [bind('', 0, Buffer.from(text)), execute, sync];
     const done = encode('C', 'INSERT 0 1');
-    const turns: Turn[] = [
+    const transfers: Transfer[] = [
       ['onWrite', parse('', 'insert $1'), ...insert('a'), ...insert('b'), ...insert('c')],
       ['onRead', done, ready('I'), done, error('40001', 'conflict'), ready('I')],
     ];
-    expect(decode(turns, size)).toEqual([
+    expect(decode(transfers, size)).toEqual([
       "insert 'a' => INSERT 0 1",
       'idle',
       "insert 'b' => 40001 conflict",
@@ -76,13 +76,13 @@ describe.for([1, 1000])('the tap, with %i bytes at a time', (size) => {
   });
 
   it('reports a statement that fails to be prepared, and a fatal error', () => {
-    const turns: Turn[] = [
+    const transfers: Transfer[] = [
       ['onWrite', parse('s', 'selct'), sync],
       ['onRead', error('42601', 'syntax error'), ready('E')],
       ['onWrite', encode('Q', 'rollback')],
       ['onRead', error('57P01', 'terminating')],
     ];
-    expect(decode(turns, size)).toEqual(['selct => 42601 syntax error', 'rollback => 57P01 terminating']);
+    expect(decode(transfers, size)).toEqual(['selct => 42601 syntax error', 'rollback => 57P01 terminating']);
   });
 
   it('stops at bytes that violate the protocol', () => {
