@@ -229,7 +229,7 @@ interface WorkPeriod {
   readonly toNs: number;
 }
 
-/** Returns the work periods that had begun by `atNs`, in that order. A client logs the start and the end of each. */
+/** Returns the work periods that had begun by `atNs`, in order. A client logs each start and end. */
 function workPeriodsBy({ clients, logs, trace }: RunModel, atNs: number): WorkPeriod[] {
   const periods = clients.flatMap(({ id: lane }) => {
     const timesOf = (topic: string): number[] =>

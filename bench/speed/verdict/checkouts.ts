@@ -48,7 +48,7 @@ const olderPaths = {
 export const pathIn = (checkout: string, path: keyof typeof olderPaths) =>
   join(checkout, existsSync(join(checkout, path)) ? path : olderPaths[path]);
 
-/** Measures each checkout in turn. An odd `position` reverses the order, so that neither always goes first. */
+/** Measures each checkout in turn. An odd `position` reverses the order, so neither always goes first. */
 export async function alternate<T>(
   checkouts: string[],
   position: number,

@@ -512,9 +512,9 @@ function mayWait(response: ClientResponse): boolean {
 /**
  * Paces small key-value responses, releasing a few per event loop iteration.
  *
- * One sync completes many writes at once, and Node sends nothing until the iteration ends. Without this queue, all
- * clients would get their responses together and send their next requests together. The clients and the
- * member would then alternate instead of working in parallel.
+ * One sync completes many writes at once, and Node sends nothing until the iteration ends. Without this
+ * queue, all clients would get their responses together and send their next requests together. The clients
+ * and the member would then alternate instead of working in parallel.
  *
  * A response that has waited for `sliceMs` is released in the next iteration regardless of the limit.
  */
@@ -523,8 +523,8 @@ export class ResponseQueue {
   private countInIteration = 0;
 
   /**
-   * Delivers the response now if this event loop iteration has room or the response must not wait (`mayWait`).
-   * Otherwise queues it. `deliver` must not throw.
+   * Delivers the response now if this event loop iteration has room or the response must not wait
+   * (`mayWait`). Otherwise queues it. `deliver` must not throw.
    */
   put(response: ClientResponse, deliver: (response: ClientResponse) => void): void {
     const reply = (): void => deliver(response);

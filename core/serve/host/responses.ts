@@ -33,8 +33,8 @@ export function isSmallResponse(message: unknown): boolean {
 type EncodeStep = (bytesMax: number) => void;
 
 /**
- * Limits how many response bytes are encoded per event loop iteration, and shares that budget between connections,
- * round-robin.
+ * Limits how many response bytes are encoded per event loop iteration, and shares that budget between
+ * connections, round-robin.
  */
 export class ResponseScheduler {
   /**

@@ -88,7 +88,7 @@ export class RareMoments {
     };
   }
 
-  /** Returns the time at which the other plays must make way for `endPhase`, or Infinity if it has no step. */
+  /** Returns when the other strategies must make way for `endPhase`, or Infinity if it has no step. */
   lastStepsNs(planned: number): number {
     const steps = this.limitSteps(planned);
     if (steps === 0) return Infinity;

@@ -44,8 +44,8 @@ export class Traffic implements CallObserver {
 }
 
 /**
- * Lets a client reach each service's ports on localhost, unless it listens there itself. `rotation` selects among
- * a service's machines.
+ * Lets a client reach each service's ports on localhost, unless it listens there itself. `rotation` selects
+ * among a service's machines.
  */
 export function forwardLocalhost(
   { world, machine: { number: client } }: ProcessHost,

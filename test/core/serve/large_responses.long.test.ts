@@ -1,6 +1,6 @@
 /**
- * Tests that every endpoint spreads a large response over many event loop iterations. The tests count the bytes
- * written per iteration instead of measuring time.
+ * Tests that every endpoint spreads a large response over many event loop iterations. The tests count the
+ * bytes written per iteration instead of measuring time.
  */
 import { ServerResponse } from 'node:http';
 import { connect } from 'node:http2';
