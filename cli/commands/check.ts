@@ -9,7 +9,7 @@ import { grouped } from '../../sim/base/format_values.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { HistoryFormatError } from '../../sim/checkers/history/file_reading.ts';
 import type { Budget } from '../../sim/checkers/linearizability/model.ts';
-import { type KeyOrder, keyOrders } from '../../sim/checkers/transactions/versions.ts';
+import { type KeyOrder, keyOrders } from '../../sim/checkers/transactions/register_order.ts';
 import { describeInputError, failureReason } from '../../sim/files/errors.ts';
 import {
   checkParsedHistory,

@@ -78,7 +78,7 @@ export {
   type CycleDiagram,
   type Anomaly,
 } from '../checkers/transactions/levels.ts';
-export type { KeyOrder } from '../checkers/transactions/versions.ts';
+export type { KeyOrder } from '../checkers/transactions/register_order.ts';
 
 const defaultStepsMax = 10_000_000;
 

@@ -46,7 +46,7 @@ import { ModelError, type ObjectChecker, objects } from '../checkers/objects/mod
 import { counterUnread } from '../checkers/objects/tallies.ts';
 import { describeMalformed } from '../services/etcd/checkers/store/malformed.ts';
 import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transactions/levels.ts';
-import type { KeyOrder } from '../checkers/transactions/versions.ts';
+import type { KeyOrder } from '../checkers/transactions/register_order.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { Violation } from '../trace/violation.ts';
 import { countText } from '../checkers/history/messages.ts';

@@ -19,7 +19,9 @@ import type { HistoryCheck, TimeText } from '../linearizability/report.ts';
 import { Cycles, type Link, type Rule } from './cycles.ts';
 import type { TransactionStep, Transaction, TransactionValue } from '../history/operation.ts';
 import { concluded, Dependencies, presumed, process, realtime, rw, wr, ww } from './dependencies.ts';
-import { type KeyOrder, keyText, type Misread, nameOf, textOf, Versions } from './versions.ts';
+import { type Misread, Versions } from './versions.ts';
+import { keyText, nameOf, textOf } from './text.ts';
+import type { KeyOrder } from './register_order.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import { counted, groupedCount, joined, tiedTimes, withSuffix } from '../history/messages.ts';
 

@@ -12,10 +12,9 @@
  *
  *     file of 4,000 bytes       append 50: succeeds       append 50: writes 46       append 50: ENOSPC
  *
- * files.ts stores the contents, and names.ts the directories. faults.ts has the fault model, and
- * power_loss.ts what a crash leaves. The methods of
- * the `Disk` port take paths. Those that take a node are for filesystem.ts, whose open files can have several
- * names or none.
+ * files.ts stores the contents, and names.ts the directories. faults.ts has the fault model, media_faults.ts
+ * corrupts durable contents, and power_loss.ts decides what a crash leaves. The methods of the `Disk` port
+ * take paths. Those that take a node are for filesystem.ts, whose open files can have several names or none.
  */
 import { assert, AssertionError } from '../../../core/base/assert.ts';
 import { nsPerSecond, sectorBytes } from '../../../core/limits.ts';
@@ -38,7 +37,6 @@ import {
   rangesBytes,
   rangesTouch,
   roundUpToPage,
-  touchedSectors,
   VirtualFile,
 } from './files.ts';
 import {
@@ -60,6 +58,7 @@ import {
   type SparedLoss,
 } from './power_loss.ts';
 import { drawTraits, type FilesystemTraits } from './traits.ts';
+import { anyBit, filesUnder, flipPlatterBit, hardenMisdirected, type Sector } from './media_faults.ts';
 
 /** The size of a block, which holds one page. */
 export const blockBytes = pageBytes;
@@ -550,7 +549,7 @@ export class VirtualDisk implements Disk {
       return;
     }
     const misdirected = hardenMisdirected(
-      { ...sync, file },
+      { file, ranges, size },
       filesUnder(this.names, mediaUnder),
       this.faultStreams.of('misdirect'),
     );
@@ -934,82 +933,10 @@ class FaultStreams {
   }
 }
 
-/** The location of a sector in a file's durable contents. */
-interface Sector {
-  readonly file: VirtualFile;
-  readonly sector: number;
-}
-
-/** Picks a durable sector of the files uniformly at random. Returns null if there is none. */
-function anySector(files: readonly VirtualFile[], random: RandomStream): Sector | null {
-  const counts = files.map((file) => Math.ceil(file.platterSize / sectorBytes));
-  const total = counts.reduce((sum, count) => sum + count, 0);
-  if (total === 0) return null;
-  let place = random.below(total);
-  for (const [i, file] of files.entries()) {
-    const count = counts[i] as number;
-    if (place < count) return { file, sector: place };
-    place -= count;
-  }
-  return null;
-}
-
-/** Picks a random durable bit of the files. Returns null if there is none. */
-function anyBit(
-  files: readonly VirtualFile[],
-  random: RandomStream,
-): { readonly file: VirtualFile; readonly bit: number } | null {
-  const place = anySector(files, random);
-  if (place === null) return null;
-  const start = place.sector * sectorBytes;
-  const byte = start + random.below(Math.min(sectorBytes, place.file.platterSize - start));
-  return { file: place.file, bit: byte * 8 + random.below(8) };
-}
-
-/** Returns the files in or below a folder, sorted by path. The folder '' means the whole disk. */
-function filesUnder(names: Namespace, folder: string): VirtualFile[] {
-  const files = names.files();
-  return folder === '' ? files : files.filter((file) => isUnder(names.pathOf(file), folder));
-}
-
 /** Returns the files that have a path and durable contents, sorted by path. */
 function durableFiles(names: Namespace): { readonly path: string; readonly bytes: number }[] {
   return names
     .files()
     .map((file) => ({ path: names.pathOf(file), bytes: file.platterSize }))
     .filter(({ path, bytes }) => path !== '' && bytes > 0);
-}
-
-/**
- * Makes a sync durable, except that one sector is written to the wrong place. Returns the intended and the
- * actual location, or null if nothing was misdirected.
- */
-function hardenMisdirected(
-  sync: PendingSync & { readonly file: VirtualFile },
-  files: readonly VirtualFile[],
-  random: RandomStream,
-): { readonly from: Sector; readonly to: Sector } | null {
-  const { file, ranges, size } = sync;
-  const sectors = touchedSectors(ranges).filter((sector) => sector * sectorBytes < size);
-  const victim = sectors[sectors.length === 0 ? 0 : random.below(sectors.length)];
-  const before = victim === undefined ? null : file.platterSector(victim);
-  file.harden(ranges, size);
-  const to = anySector(files, random);
-  if (victim === undefined || before === null || to === null) return null;
-  if (to.file === file && to.sector === victim) return null;
-  const bytes = file.platterSector(victim);
-  file.setPlatterSector(victim, before);
-  to.file.setPlatterSector(to.sector, bytes);
-  return { from: { file, sector: victim }, to };
-}
-
-/** Flips one bit in a file's durable contents. Returns false if the bit is beyond the end of the file. */
-function flipPlatterBit(file: VirtualFile, bit: number): boolean {
-  const at = Math.floor(bit / 8);
-  if (at >= file.platterSize) return false;
-  const sector = Math.floor(at / sectorBytes);
-  const bytes = file.platterSector(sector);
-  bytes[at % sectorBytes] = (bytes[at % sectorBytes] as number) ^ (1 << (bit % 8));
-  file.setPlatterSector(sector, bytes);
-  return true;
 }

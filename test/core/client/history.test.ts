@@ -5,11 +5,8 @@ import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../../../scenarios/wor
 import { roles } from '../../../scenarios/workloads/traffic.ts';
 import { watchReaders } from '../../../scenarios/workloads/watch_readers.ts';
 import { watchResponseKind } from '../../../sim/services/etcd/checkers/history/etcd_history.ts';
-import {
-  etcdHistoryOf,
-  type RecordedWatch,
-  registersOf,
-} from '../../../sim/services/etcd/clients/call_history.ts';
+import type { RecordedWatch } from '../../../sim/services/etcd/clients/call_history.ts';
+import { etcdHistoryOf, registersOf } from '../../../sim/services/etcd/clients/checker_histories.ts';
 import type { Cluster } from '../../../sim/services/etcd/builtin/cluster.ts';
 import type { Verdict } from '../../../sim/trace/run_info.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';

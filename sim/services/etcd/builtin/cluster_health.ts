@@ -76,9 +76,9 @@ export class ClusterHealth {
    * Whether the leader is cut off from a quorum of voters. Returns false if the leader recently received a
    * follower's response, because an injected fault may be replaying old responses.
    */
-  isCutOffFromQuorum({ number, member, followerResponseNs }: MemberProcess): boolean {
+  isCutOffFromQuorum({ number, member, messages }: MemberProcess): boolean {
     const { network, scheduler } = this.cluster.clusterState;
-    if (scheduler.nowNs - followerResponseNs <= 2 * pollIntervalNs) return false;
+    if (scheduler.nowNs - messages.followerResponseNs <= 2 * pollIntervalNs) return false;
     const config = member?.configuration ?? null;
     if (config === null || config.outgoing.length > 0) return false;
     const reachable = config.voters.filter((voter) => {

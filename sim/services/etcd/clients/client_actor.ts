@@ -1,7 +1,7 @@
 /**
  * A simulated etcd client. It runs the client library from core/ on the simulated clock and network, driven
  * by a workload script. The nemesis or the user can also inject calls. All requests and responses are
- * recorded (see call_history.ts).
+ * recorded (see call_recorder.ts).
  */
 import * as z from 'zod';
 import { checkInput, UsageError, wholeNumber } from '../../../base/input.ts';
@@ -51,13 +51,12 @@ import {
 } from '../workload/any_request.ts';
 import {
   type CallHistory,
-  CallRecorder,
   type RecordedWatch,
-  type ScriptPhase,
   type TextResult,
   toTextResult,
   textRequests,
 } from './call_history.ts';
+import { CallRecorder, type ScriptPhase } from './call_recorder.ts';
 import type { CallResult, WorkloadClient } from '../workload/scenario.ts';
 import type { StreamEnvelope, WatchTransport } from '../builtin/member/streams.ts';
 import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transport.ts';
@@ -639,11 +638,10 @@ export class ClientActor implements ClientPorts {
       requestedNs + TTL * nsPerSecond,
     );
     this.guaranteedUntilNs.set(ID, guaranteedUntilNs);
-    const { ordering } = this.clusterState.invariants;
     const { client, recorder } = this.process;
     recorder.onResponseHandled((keeper) => client.keeperState(keeper));
     const untilNs = client.keptUntilNs(ID);
-    ordering.onClaim(this.endpoint, ID, untilNs, guaranteedUntilNs);
+    this.clusterState.invariants.clients.onClaim(this.endpoint, ID, untilNs, guaranteedUntilNs);
     // If the lease's deadline now derives from this response, the keep-alive loop accepted it, so the next
     // renewal is due at the first tick after a third of the TTL. A response to an abandoned attempt does not
     // count.

@@ -22,7 +22,8 @@ import type { HistoryEntry } from '../../../run/scenario/history_entry.ts';
 import type { OperationDetails } from '../../../run/workload/clients.ts';
 import { isOneKey, revisionOf } from '../checkers/history/etcd_history.ts';
 import { swapInput } from '../checkers/register_conversion.ts';
-import { type CallHistory, operationWith, type WorkloadCall } from './call_history.ts';
+import type { CallHistory, WorkloadCall } from './call_history.ts';
+import { operationWith } from './checker_histories.ts';
 
 /** The kinds of `ClientRequest` that `EtcdInput` and `EtcdOutput` have in a form of their own. */
 export type KeyRequestKind = 'range' | 'put' | 'delete_range';

@@ -19,7 +19,7 @@ import {
   type LinearizabilityReport,
 } from '../../../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../../../checkers/linearizability/keys.ts';
-import { etcdHistoryOf, registersOf } from '../clients/call_history.ts';
+import { etcdHistoryOf, registersOf } from '../clients/checker_histories.ts';
 import type { BaseCluster } from './base_cluster.ts';
 import { type Era, historyIn, logOf } from './eras.ts';
 import { describeRenumbering, renumber } from './renumbering.ts';

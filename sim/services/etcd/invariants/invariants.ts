@@ -12,7 +12,10 @@ import { assert } from '../../../../core/base/assert.ts';
 import { memberLimits, nsPerMs, unappliedEntriesMax } from '../../../../core/limits.ts';
 import { responseGuarantees, ResponseInvariants } from './response_invariants.ts';
 import { Audit, auditGuarantees } from './backend_invariants.ts';
-import { OrderingInvariants, orderingGuarantees } from './ordering_invariants.ts';
+import { ClientInvariants } from './client_invariants.ts';
+import { LeaseInvariants } from './lease_invariants.ts';
+import { OrderingInvariants } from './ordering_invariants.ts';
+import { orderingGuarantees } from './ordering_guarantees.ts';
 import {
   ElectionInvariants,
   DurableLogs,
@@ -176,10 +179,12 @@ export class Invariants {
   /** Checks that members on healthy disks keep running and agree on the membership. */
   health!: HealthInvariants;
   /**
-   * Checks that members and clients do things in the required order, for example that data is synced before
-   * it is acknowledged.
+   * Checks that members do things in the required order, for example that data is synced before it is
+   * acknowledged.
    */
   ordering!: OrderingInvariants;
+  leases!: LeaseInvariants;
+  clients!: ClientInvariants;
   /** Checks properties of responses that the history checkers cannot verify. */
   responses!: ResponseInvariants;
   /** Checks that memory and backend match. */
@@ -226,6 +231,8 @@ export class Invariants {
     this.health = new HealthInvariants(nameOf, report, this.checkCounts);
     this.ordering = new OrderingInvariants(nameOf, report, this.checkCounts, timing);
     this.ordering.hasSyncedNames = (member) => this.logs.hasSyncedNames(member);
+    this.leases = new LeaseInvariants(nameOf, report, this.checkCounts, timing);
+    this.clients = new ClientInvariants(nameOf, report, this.checkCounts);
     this.responses = new ResponseInvariants(nameOf, report, this.checkCounts);
     this.audit = new Audit(nameOf, report, this.checkCounts);
     this.acknowledgedStates = Array.from({ length: members + 1 }, () => ({

@@ -10,135 +10,22 @@
  * Other examples:
  *
  * - A member campaigns before it has applied a membership change, or votes while its leader is alive.
- * - A deposed leader keeps renewing leases.
  * - A member relies on a log or a snapshot that a power loss could drop.
- * - A client relies on its lease for too long, or resumes a watch at the wrong revision.
  *
- * Deadlines are checked in liveness.ts.
+ * lease_invariants.ts and client_invariants.ts check the others of `orderingGuarantees`. Deadlines are
+ * checked in liveness.ts.
  */
-import { spreadMsOf } from '../checkers/store/lease_lives.ts';
 import type { WatchResponse } from '../../../../core/api/watch.ts';
 import { type ByteString, emptyByteString } from '../../../../core/base/bytes.ts';
-import type { WatchUpdate } from '../../../../core/client/api.ts';
-import { nsPerMs, nsPerSecond } from '../../../../core/limits.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
 import type { Backend } from '../../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../../core/storage/backend/bucket_names.ts';
-import type { Lease } from '../../../../core/store/lease/lease.ts';
 import { decodeKey, parseRevisionKey, revisionKey } from '../../../../core/store/mvcc/revision.ts';
 import type { Voters } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../../base/message.ts';
-import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
-import { apiGuarantees } from '../checkers/api/check.ts';
-import type { Property } from '../../../trace/violation.ts';
 import type { Timing } from './timing.ts';
 import { about } from '../../../trace/subject.ts';
-
-export const orderingGuarantees = {
-  appliedBeforeCampaign: {
-    id: 'raft/candidate-membership',
-    scope: 'consensus',
-    guarantee:
-      'Only voters campaign, and only after applying every membership change that they know to be committed (etcd: pending configuration changes).',
-  },
-  upToDateVotes: consensusGuarantees.upToDateVotes,
-  singleChanges: {
-    id: 'raft/single-membership-change',
-    scope: 'consensus',
-    guarantee:
-      'A leader appends a membership change only after it has applied the previous one (Raft thesis 4.1).',
-  },
-  followerCommit: {
-    id: 'raft/follower-commit',
-    scope: 'consensus',
-    guarantee:
-      'A follower commits and acknowledges only entries that are known to match the leader’s log, and a heartbeat commits only entries that the follower has acknowledged (Raft paper, figure 2).',
-  },
-  logFirst: {
-    id: 'storage/write-ahead',
-    guarantee:
-      'A member sends a vote or acknowledges an entry only after syncing it (Raft thesis 3.8). detcd’s own etcd also applies only synced entries, and truncates a torn log tail before it continues.',
-  },
-  syncedStart: {
-    id: 'storage/sync-on-start',
-    guarantee:
-      'A member that starts on an existing log syncs it before it applies, acknowledges or votes, because a killed process can leave data that is only in the page cache (Raft thesis 3.8).',
-  },
-  bootableDisk: {
-    id: 'storage/crash-recovery',
-    guarantee:
-      'Once a member considers a snapshot durable, or has stopped cleanly, it can recover that snapshot and everything it has applied after a power loss (Raft thesis 5.1).',
-  },
-  leaderStability: {
-    id: 'raft/leader-stability',
-    scope: 'consensus',
-    guarantee:
-      'A member that recently received a message from its leader votes for no other candidate, except in a leadership transfer (Raft thesis 4.2.3).',
-  },
-  confirmedReads: {
-    id: 'raft/read-index',
-    scope: 'consensus',
-    guarantee:
-      'A leader confirms a read only after a quorum has acknowledged a later heartbeat, and a member serves the read only after applying everything that was committed when it arrived (Raft thesis 6.4, ReadIndex).',
-  },
-  uniqueProposals: {
-    id: 'etcd/unique-proposal-ids',
-    guarantee:
-      'A member never reuses a proposal id, even after a restart. Otherwise a client could receive the result of another request (etcd: idutil).',
-  },
-  leadersRenew: {
-    id: 'lease/renewed-by-leader',
-    scope: 'etcd:leases',
-    guarantee:
-      'A deposed leader renews no lease that the new leader may have expired, and a leader that was paused confirms its leadership with a quorum first (etcd: Lease API, issue 15247).',
-  },
-  leaseTimes: {
-    id: 'lease/accurate-expiry',
-    scope: 'etcd:leases',
-    guarantee:
-      'A leader expires a lease no earlier than the deadline given to its client, and no later than its TTL plus an election timeout from now (etcd: Lease API).',
-  },
-  claimedLeases: {
-    id: 'client/lease-deadline',
-    scope: 'etcd:leases',
-    guarantee:
-      "A client measures a lease's TTL from when it sent the renewal, not from when it received the response.",
-  },
-  resumedWatches: {
-    id: 'client/watch-resumption',
-    guarantee:
-      "A client resumes a watch at the revision after the last one that it received, and never before the watch's start (etcd: Watch API, resumable).",
-  },
-  endedWatches: apiGuarantees.streams,
-  watchDelivery: {
-    id: 'client/watch-delivery',
-    guarantee:
-      'A client delivers exactly the responses that it received for a watch, once each and in order (etcd: Watch API, ordered and reliable).',
-  },
-  compactionRemoves: {
-    id: 'etcd/compaction-completeness',
-    guarantee:
-      'After a compaction finishes, each key has at most one stored change at or below the compaction revision (etcd: Compact).',
-  },
-  liveness: {
-    id: 'etcd/liveness',
-    kind: 'liveness',
-    guarantee:
-      'While no fault blocks progress, a quorum elects a leader, a leader without a quorum steps down, transfers finish, members apply, compact and catch up, and requests get responses.',
-  },
-  maintenance: {
-    id: 'etcd/maintenance-runs',
-    kind: 'liveness',
-    guarantee:
-      'A healthy member commits its backend, takes snapshots and purges old entries and files within its configured limits (etcd: --backend-batch-interval, --snapshot-count, --max-wals, --max-snapshots).',
-  },
-} as const satisfies Record<string, Property>;
-
-type OrderingInvariant = keyof typeof orderingGuarantees;
-type ReportViolation = (
-  invariant: OrderingInvariant,
-  description: StructuredMessage,
-  members: readonly number[],
-) => void;
+import type { OrderingInvariant, ReportViolation } from './ordering_guarantees.ts';
 
 /**
  * For how long after a message from its leader a follower must not vote for another member or campaign. One
@@ -146,16 +33,6 @@ type ReportViolation = (
  */
 const leaderTrustedNs = ({ electionMs, heartbeatMs }: Timing): number =>
   (electionMs - 2 * heartbeatMs) * nsPerMs;
-/**
- * For how long a deposed leader may keep renewing leases. A leader without a quorum steps down within two
- * election timeouts, and the new leader extends all leases to cover that time.
- */
-const deposedLeaderNs = ({ roundMs }: Timing): number => 2.5 * roundMs * nsPerMs;
-/**
- * By how much a lease's deadline may exceed its TTL. A new leader extends leases by an election timeout, and
- * by more if very many would expire together.
- */
-const leaseSlackMs = ({ electionMs }: Timing): number => electionMs + 2000;
 /** How many pending reads are tracked. Older ones are not checked. */
 const readsRemembered = 512;
 
@@ -201,8 +78,6 @@ export interface RecoveredState {
 }
 
 export class OrderingInvariants {
-  /** The most leases that a leader has had. */
-  private leasesMax = 0;
   /** The log indexes of the membership changes that any member has applied. */
   readonly changes = new Set<number>();
   /** Whether a member has synced the directories of its log since it started. */
@@ -231,13 +106,8 @@ export class OrderingInvariants {
    * It is kept across restarts.
    */
   private readonly proposals: Map<number, number>[] = [];
-  /** By lease: the last TTL and deadline that were returned to its client. */
-  private readonly leaseDeadlines = new Map<bigint, { readonly ttl: number; readonly untilNs: number }>();
   /** By stream: the ids of its canceled watches, or null if the stream is closed. */
   private readonly ended = new Map<number, Set<number> | null>();
-  private newestTerm = 0;
-  private newestLeader = 0;
-  private electedNs = 0;
   private readonly timing: Timing;
 
   constructor(
@@ -683,35 +553,6 @@ export class OrderingInvariants {
     this.report('leaderStability', description, [member]);
   }
 
-  onLeader(member: number, term: number, nowNs: number): void {
-    if (term <= this.newestTerm) return;
-    this.newestTerm = term;
-    this.newestLeader = member;
-    this.electedNs = nowNs;
-  }
-
-  /**
-   * Called when a member that considers itself the leader renews a lease. The TTL counts from the request, so
-   * a pause that only delays the response does no harm.
-   */
-  onRenewal(member: number, term: number, arrivedNs: number): void {
-    this.checkCounts.leadersRenew++;
-    const sinceNs = arrivedNs - this.electedNs;
-    if (term >= this.newestTerm || sinceNs < deposedLeaderNs(this.timing)) return;
-    const description = msg(
-      'etcd/renewal-by-deposed-leader',
-      '{member} renewed a lease as the leader of term {term}, but {newestLeader} was elected in term {newestTerm} {elapsedMs} ms earlier',
-      {
-        member: this.nameOf(member),
-        term,
-        newestLeader: this.nameOf(this.newestLeader),
-        newestTerm: this.newestTerm,
-        elapsedMs: Math.round(sinceNs / nsPerMs),
-      },
-    );
-    this.report('leadersRenew', description, [member]);
-  }
-
   /** Called when a leader resumes after a pause of at least an election timeout. */
   onLeaderResumed(leader: number, term: number, voters: Voters): void {
     const leaderState = this.leaderStateOf(leader, term);
@@ -738,63 +579,6 @@ export class OrderingInvariants {
     this.report('leadersRenew', description, [leader]);
   }
 
-  /**
-   * Records the TTL that a member returned for a lease request that arrived at `arrivedNs`. A deposed
-   * leader's responses are ignored, because the new leader does not know about them.
-   */
-  onLeaseResponse(
-    term: number,
-    { ID, TTL: ttl }: { readonly ID: bigint; readonly TTL: number },
-    arrivedNs: number,
-  ): void {
-    if (term >= this.newestTerm) this.leaseDeadlines.set(ID, { ttl, untilNs: arrivedNs + ttl * nsPerSecond });
-  }
-
-  /**
-   * Checks that a leader would expire each lease neither too early nor too late. Call it only while all
-   * clocks are accurate.
-   */
-  onLeaseTimes(
-    leader: number,
-    term: number,
-    leases: readonly Pick<Lease, 'id' | 'ttl' | 'remainingTtl' | 'expiryMs'>[],
-    nowNs: number,
-  ): void {
-    this.leasesMax = Math.max(this.leasesMax, leases.length);
-    if (term < this.newestTerm) return;
-    this.checkCounts.leaseTimes++;
-    for (const { id, ttl, remainingTtl, expiryMs } of leases) {
-      const deadline = this.leaseDeadlines.get(id);
-      // If the lease has a checkpointed remaining TTL, a new leader would use it, so the lease could end that
-      // early.
-      const endMs = remainingTtl > 0 ? Math.min(expiryMs, nowNs / nsPerMs + remainingTtl * 1000) : expiryMs;
-      // Compare with the deadline given to the client only if the TTL is the same. A different TTL means that
-      // the lease id was granted again.
-      const earlyMs = deadline?.ttl === ttl ? deadline.untilNs / nsPerMs - endMs : 0;
-      const lateMs = expiryMs - (nowNs / nsPerMs + ttl * 1000);
-      if (earlyMs >= 1)
-        this.report(
-          'leaseTimes',
-          msg(
-            'etcd/lease-deadline-early',
-            '{leader} would expire lease {lease} {earlyMs} ms before the deadline given to its client',
-            { leader: this.nameOf(leader), lease: String(id), earlyMs: Math.round(earlyMs) },
-          ),
-          [leader],
-        );
-      else if (lateMs > leaseSlackMs(this.timing) + spreadMsOf(this.leasesMax))
-        this.report(
-          'leaseTimes',
-          msg(
-            'etcd/lease-deadline-late',
-            '{leader} would expire lease {lease} {lateMs} ms later than its TTL allows',
-            { leader: this.nameOf(leader), lease: String(id), lateMs: Math.round(lateMs) },
-          ),
-          [leader],
-        );
-    }
-  }
-
   onWatchResponse(
     member: number,
     stream: number,
@@ -818,74 +602,6 @@ export class OrderingInvariants {
   /** Called when the member learns that a stream is closed. */
   onStreamClosed(stream: number): void {
     this.ended.set(stream, null);
-  }
-
-  /**
-   * Called when a client resumes a watch at `revision` on a new stream. Checks that this is `nextRevision`,
-   * the first revision that the watch has not received yet.
-   */
-  onResumed(client: number, watch: number, revision: number, nextRevision: number): void {
-    this.checkCounts.resumedWatches++;
-    if (revision === nextRevision) return;
-    const description = msg(
-      'client/wrong-resume-revision',
-      '{client} resumes watch {watch} at revision {revision} instead of {nextRevision}',
-      { client: this.nameOf(client), watch, revision, nextRevision },
-    );
-    this.report('resumedWatches', description, []);
-  }
-
-  /**
-   * Called when a client sends a request to create or resume a watch. Checks that the watch has not been
-   * canceled.
-   */
-  onWatchRequested(client: number, isOpen: boolean): void {
-    this.checkCounts.resumedWatches++;
-    if (!isOpen)
-      this.report(
-        'resumedWatches',
-        msg('client/resumed-closed-watch', '{client} resumes a canceled watch', {
-          client: this.nameOf(client),
-        }),
-        [],
-      );
-  }
-
-  /** Checks that what a script reads from a watch is the next response that the client received for it. */
-  onWatchRead(
-    client: number,
-    watch: number,
-    response: WatchUpdate | null,
-    expected: WatchUpdate | null,
-  ): void {
-    this.checkCounts.watchDelivery++;
-    if (responseKey(response) === responseKey(expected)) return;
-    const [given, next] = [formatWatchUpdate(response), formatWatchUpdate(expected)];
-    const description = msg(
-      'client/wrong-watch-response',
-      '{client} reads {given} from watch {watch}, but the next response was {next}',
-      { client: this.nameOf(client), given, watch, next },
-    );
-    this.report('watchDelivery', description, []);
-  }
-
-  /**
-   * Checks a client's lease deadline, `untilNs`, against the deadline that its renewals guarantee,
-   * `renewedUntilNs`.
-   */
-  onClaim(client: number, lease: bigint, untilNs: number, renewedUntilNs: number): void {
-    this.checkCounts.claimedLeases++;
-    if (untilNs <= renewedUntilNs) return;
-    const description = msg(
-      'client/lease-overestimated',
-      '{client} relies on lease {lease} for {excessMs} ms longer than its renewals guarantee',
-      {
-        client: this.nameOf(client),
-        lease: String(lease),
-        excessMs: Math.ceil((untilNs - renewedUntilNs) / nsPerMs),
-      },
-    );
-    this.report('claimedLeases', description, []);
   }
 
   /**
@@ -1007,33 +723,6 @@ export class OrderingInvariants {
     );
     this.report('confirmedReads', description, [leader]);
   }
-}
-
-/**
- * Returns a summary of a watch response for comparing two responses. It covers the kind, the revision and the
- * number of events, but not the events' content.
- */
-function responseKey(response: WatchUpdate | null): string | null {
-  if (response === null) return null;
-  if (response.kind === 'canceled') return response.kind;
-  if (response.kind === 'compacted') return `compacted/${response.compactRevision}`;
-  if (response.kind !== 'events') return `progress/${response.revision}`;
-  return `events/${response.events.length}/${response.events.at(-1)?.kv.mod_revision}`;
-}
-
-function formatWatchUpdate(response: WatchUpdate | null): StructuredMessage {
-  if (response === null) return msg('client/watch-nothing', 'nothing');
-  if (response.kind === 'canceled') return msg('client/watch-canceled', 'a cancellation');
-  if (response.kind === 'compacted')
-    return msg('client/watch-compacted', 'the compaction at revision {compactRevision}', {
-      compactRevision: response.compactRevision,
-    });
-  if (response.kind !== 'events')
-    return msg('client/watch-progress', 'progress to revision {revision}', { revision: response.revision });
-  return msg('client/watch-events', '{events} events up to revision {revision}', {
-    events: response.events.length,
-    revision: response.events.at(-1)?.kv.mod_revision ?? null,
-  });
 }
 
 /**

@@ -118,7 +118,7 @@ export class ClusterState {
   readonly wireMode: boolean;
   /**
    * How often each kind of event that can prompt a crash recovery test has occurred on any member. Only a few
-   * occurrences are tested (see observation.ts).
+   * occurrences are tested (see crash_recovery.ts).
    */
   readonly crashPointCounts = new Map<string, number>();
   /**
@@ -190,6 +190,13 @@ export class ClusterState {
     const { members, sparesTakeOver = false } = this.options;
     const machine = members + member;
     return sparesTakeOver && member <= members && machine <= this.machines ? machine : 0;
+  }
+
+  /** Counts an event in `crashPointCounts`, and returns how often its kind has now occurred. */
+  countOccurrence(kind: string): number {
+    const count = (this.crashPointCounts.get(kind) ?? 0) + 1;
+    this.crashPointCounts.set(kind, count);
+    return count;
   }
 
   /** Reports that a member has done something that can start a triggered fault. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { TransactionStep, Transaction } from '../../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../../sim/checkers/linearizability/report.ts';
 import { isBroken, checkIsolation, levelNames } from '../../../../sim/checkers/transactions/levels.ts';
-import { keyOrders } from '../../../../sim/checkers/transactions/versions.ts';
+import { keyOrders } from '../../../../sim/checkers/transactions/register_order.ts';
 import { runs } from '../../../support/runs.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 import { type DatabaseShape, isolations, recordTransactions } from './database.ts';

@@ -8,7 +8,7 @@ import type {
   Transaction,
   TransactionValue,
 } from '../../../../sim/checkers/history/operation.ts';
-import type { KeyOrder } from '../../../../sim/checkers/transactions/versions.ts';
+import type { KeyOrder } from '../../../../sim/checkers/transactions/register_order.ts';
 
 const [ww, wr, rw, order] = [1, 2, 4, 8];
 

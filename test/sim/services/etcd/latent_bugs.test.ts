@@ -44,7 +44,7 @@ import { WatchStream } from '../../../../core/store/watch/watch_stream.ts';
 import { pinned } from '../../../../scenarios/workloads/pinned.ts';
 import { mixedRegisters, registers } from '../../../../scenarios/workloads/registers.ts';
 import { Attempts, TrackedTokens } from '../../../../sim/services/etcd/invariants/response_invariants.ts';
-import { CallRecorder } from '../../../../sim/services/etcd/clients/call_history.ts';
+import { CallRecorder } from '../../../../sim/services/etcd/clients/call_recorder.ts';
 import { decodeRunFile, encodeRunFile } from '../../../../sim/trace/codec.ts';
 import { openRun, runScenario, type Run } from '../../../../sim/run/run.ts';
 import {

@@ -1,30 +1,21 @@
 /**
  * Observes one member. The member reports each step through `MemberObserver`. After each input that the
  * member handles, its state is also compared with its state before that input. Changes are written to the
- * trace and passed to the invariants.
- *
- * At risky points it also tests crash recovery: it simulates a power loss on a copy of the disk and boots
- * from that copy, without affecting the run. This happens after a snapshot becomes durable, after the log's
- * tail is replaced and again when the new tail is applied, after a clean stop, and during a snapshot or a
- * defragmentation. Half of these tests also tear a meta page of the backend.
+ * trace and passed to the invariants. It also reports the risky points to crash_recovery.ts.
  */
 import type { V2ApplyResult, V2Request } from '../../../../../core/store/v2/request.ts';
 import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
-import { crc32c } from '../../../../../core/base/crc32c.ts';
 import type { RequestId } from '../../../../../core/base/ids.ts';
-import type { BugSwitches } from '../../../../../core/bugs.ts';
 import { nsPerMs } from '../../../../../core/limits.ts';
 import {
   type ConfState,
   type Entry,
   EntryType,
-  SharedByEntry,
   type SnapshotMetadata,
 } from '../../../../../core/raft/entry.ts';
 import type { ConfChange, Configuration } from '../../../../../core/raft/membership.ts';
-import { entryRequests, isStorageError } from '../../../../../core/server/apply.ts';
-import { dbPath, walDirectory } from '../../../../../core/server/boot.ts';
-import { type FailpointSite, failpointSites, type MemberConfig } from '../../../../../core/server/config.ts';
+import { entryRequests } from '../../../../../core/server/apply.ts';
+import type { FailpointSite } from '../../../../../core/server/config.ts';
 import type { Member } from '../../../../../core/server/member.ts';
 import {
   emptyGauges,
@@ -33,36 +24,24 @@ import {
   type RecoveryFacts,
 } from '../../../../../core/server/observer.ts';
 import type { ClusterMember, MembershipError } from '../../../../../core/server/state.ts';
-import { metaSlot, newestMeta, pageHeaderBytes } from '../../../../../core/storage/backend/page.ts';
-import { parseSegmentName } from '../../../../../core/storage/wal/record.ts';
 import { Kind, type RoleName, roleNames } from '../../../../trace/kinds.ts';
-import type { VirtualDisk } from '../../../../world/disk/disk.ts';
-import type { CrashMode } from '../../../../world/disk/faults.ts';
-import { diskAfterCrash } from '../../../../world/disk/image.ts';
-import type { RandomStream } from '../../../../world/random.ts';
 import type { TokenHolder } from '../../invariants/backend_invariants.ts';
 import { unreadableIn } from '../../invariants/ordering_invariants.ts';
 import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
-import type { JournalWriter } from '../../state/journal.ts';
 import type { ClusterState } from '../../state/cluster_state.ts';
-import { msg, type StructuredMessage } from '../../../../base/message.ts';
+import { msg } from '../../../../base/message.ts';
 import type { LogRecorder } from './log_recorder.ts';
 import type { OperationRecorder } from './operation_recorder.ts';
-import { trialBoot } from './trial_boot.ts';
+import {
+  CrashRecoveryTester,
+  type SnapshotEvent,
+  testedOccurrences,
+  type TestedProcess,
+} from './crash_recovery.ts';
+import type { MessageObservation } from './message_observation.ts';
+import { entryHashes, matchRecoveredLog } from './log_matching.ts';
 
 const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole, vote: kindVote } = Kind;
-
-/** Entry hashes are cached, because every member appends and applies each entry. */
-const entryHashes = new SharedByEntry(({ type, data }) => crc32c(type, data));
-
-/**
- * Crash recovery is tested the 1st, 2nd, 5th and 12th time that each kind of crash point is reached in a run.
- */
-const testedOccurrences = [1, 2, 5, 12];
-
-const rareSites: ReadonlySet<FailpointSite> = new Set(
-  failpointSites.filter((site) => /Snap|defrag|Release/.test(site)),
-);
 
 /**
  * Extra time before a member's in-memory log must be compacted. An earlier clock fault may have delayed the
@@ -70,41 +49,18 @@ const rareSites: ReadonlySet<FailpointSite> = new Set(
  */
 const clockSlackMs = 10_000;
 
-/**
- * The number of syncs that a machine's disk has finished, for each kind of file. Failed syncs are included.
- */
-export interface SyncsDone {
-  log: number;
-  /** Syncs of new WAL segments that do not have their final name yet. */
-  newLogFiles: number;
-  backend: number;
-}
-
 /** The parts of a member's process that `Observation` reads. */
-export interface WatchedProcess {
-  readonly number: number;
-  readonly member: Member | null;
-  readonly config: MemberConfig;
-  readonly startedWith: BugSwitches;
-  readonly disk: VirtualDisk;
-  readonly syncsDone: Readonly<SyncsDone>;
+export interface WatchedProcess extends TestedProcess {
   /**
    * The trace event of the input (a message, timer, disk completion or request) that the member is handling.
    */
   readonly cause: number;
   readonly clock: { readonly isTrue: boolean };
-  /** When the member last received a message from its leader. */
-  readonly leaderContactNs: number;
-  /**
-   * Whether the last message was part of a leadership transfer: a MsgTimeoutNow, or the resulting vote
-   * request.
-   */
-  readonly isLeaderTransfer: boolean;
+  readonly messages: Readonly<
+    Pick<MessageObservation, 'leaderContactNs' | 'isLeaderTransfer' | 'confirmedCommit'>
+  >;
   readonly tokenHolders: readonly TokenHolder[];
-  /** The highest commit index that a leader has confirmed to the member since its start. */
-  readonly confirmedCommit: number;
   readonly logBytes: number;
-  readonly journal: JournalWriter | null;
   readonly logRecorder: LogRecorder;
   readonly operationRecorder: OperationRecorder;
   appliedRevision: number;
@@ -125,6 +81,7 @@ export class Observation implements MemberObserver {
   snapshotIndex = 0;
   private readonly clusterState: ClusterState;
   private readonly process: WatchedProcess;
+  private readonly crashRecovery: CrashRecoveryTester;
   /** The state as of the last call of `compare`. */
   private readonly seen: RaftState = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
   /** The state that the trace shows. It is ahead of `seen` during an input, and has no term at first. */
@@ -165,24 +122,18 @@ export class Observation implements MemberObserver {
    */
   private hasFoundLog = false;
   private readonly logSyncsAtStart: number;
-  private logFilesAtApply: number;
   /**
    * Whether the member saved or installed a snapshot while handling the current input. Null if it did
    * neither.
    */
-  private snapshotEvent: 'has saved a snapshot' | 'has installed a snapshot' | null = null;
+  private snapshotEvent: SnapshotEvent | null = null;
   /**
    * Whether the member loaded its state from a backend (at startup or from a snapshot) while handling the
    * current input.
    */
   private isRestored = false;
-  /** Whether the member overwrote existing log entries while handling the current input. */
-  private hasReplacedTail = false;
-  /** The first overwritten index that the member has not applied yet, or Infinity. */
-  private replacedIndex = Infinity;
   /** Whether the member appended log entries while handling the current input. */
   private hasAppended = false;
-  private lastSite: FailpointSite | null = null;
   private knowsCompactions = false;
   private compactRevision = -1;
   private alarms = 0;
@@ -194,7 +145,7 @@ export class Observation implements MemberObserver {
     this.beganUnsynced = process.disk.hasUnsynced();
     this.logBytesAtStart = process.logBytes;
     this.logSyncsAtStart = process.syncsDone.log;
-    this.logFilesAtApply = process.syncsDone.newLogFiles;
+    this.crashRecovery = new CrashRecoveryTester(clusterState, process, this);
   }
 
   /**
@@ -339,8 +290,7 @@ export class Observation implements MemberObserver {
       clusterState.onTrigger('change', process.number);
     if (first.index <= this.appendedIndex) {
       clusterState.facts.truncatedEntries += this.appendedIndex - first.index + 1;
-      this.hasReplacedTail = true;
-      this.replacedIndex = Math.min(this.replacedIndex, first.index);
+      this.crashRecovery.onTailReplaced(first.index);
     }
     this.appendedIndex = first.index + entries.length - 1;
   }
@@ -356,7 +306,7 @@ export class Observation implements MemberObserver {
       if (
         read?.kind === 'v3' &&
         read.request.kind === 'compact' &&
-        this.countOccurrence(`${entry.index}/${entry.term}`) === 1
+        this.clusterState.countOccurrence(`${entry.index}/${entry.term}`) === 1
       )
         this.clusterState.onInternalRequest(this.process.number, read.request);
     }
@@ -439,7 +389,7 @@ export class Observation implements MemberObserver {
         clusterState.invariants.logs.holds(process.number, entry.index, entry.term),
       );
     this.onLogUsed('apply');
-    this.logFilesAtApply = process.syncsDone.newLogFiles;
+    this.crashRecovery.onApply();
     clusterState.applied[entry.index] ??= {
       entry,
       revision: revision > process.appliedRevision ? revision : undefined,
@@ -548,7 +498,7 @@ export class Observation implements MemberObserver {
     this.isRestored = true;
     this.changes = entries.filter(({ type }) => type !== EntryType.normal).map(({ index }) => index);
     const { number, member } = process;
-    this.matchRecoveredLog(facts.snapshotTerm, entries);
+    matchRecoveredLog(clusterState.invariants, number, facts.snapshotTerm, entries);
     clusterState.invariants.onRecoveredState(
       number,
       facts.consistentIndex,
@@ -583,24 +533,6 @@ export class Observation implements MemberObserver {
     clusterState.onTrigger('start', process.number);
   }
 
-  /**
-   * Checks the Log Matching property for the entries that a member read at startup. `snapshotTerm` is the
-   * term of the entry just before them.
-   */
-  private matchRecoveredLog(snapshotTerm: number, entries: readonly Entry[]): void {
-    let before = snapshotTerm;
-    for (const entry of entries) {
-      this.clusterState.invariants.matchLogs(
-        this.process.number,
-        entry.index,
-        entry.term,
-        before,
-        entryHashes.of(entry),
-      );
-      before = entry.term;
-    }
-  }
-
   onFailed(reason: string): void {
     const { clusterState, process } = this;
     const { number, disk } = process;
@@ -615,7 +547,13 @@ export class Observation implements MemberObserver {
     const { clusterState, process } = this;
     clusterState.trace.add(Kind.stopped, process.number, process.cause);
     clusterState.facts.gracefulStops++;
-    this.testCrashRecovery(member, 'has stopped cleanly');
+    this.crashRecovery.onStopped(member);
+  }
+
+  /** Called when the member passes a failpoint. */
+  onFailpoint(site: FailpointSite): void {
+    if (site === 'beforeCommit') this.clusterState.onTrigger('commit', this.process.number);
+    this.crashRecovery.onFailpoint(site);
   }
 
   onPanic(text: string): void {
@@ -642,9 +580,9 @@ export class Observation implements MemberObserver {
     if (term > seen.term) process.passEffect('term');
     if (isNewVote(member, seen)) {
       clusterState.onTrigger(term === seen.term ? 'lateVote' : 'vote', process.number);
-      if (vote !== process.number && !process.isLeaderTransfer && process.clock.isTrue) {
+      if (vote !== process.number && !process.messages.isLeaderTransfer && process.clock.isTrue) {
         const silenceNs =
-          seen.leader === 0 ? Infinity : clusterState.scheduler.nowNs - process.leaderContactNs;
+          seen.leader === 0 ? Infinity : clusterState.scheduler.nowNs - process.messages.leaderContactNs;
         clusterState.invariants.ordering.onVote(process.number, term, vote, silenceNs);
       }
     }
@@ -661,117 +599,21 @@ export class Observation implements MemberObserver {
         clusterState.invariants.ordering.onFollowerCommit(
           process.number,
           commitIndex,
-          process.confirmedCommit,
+          process.messages.confirmedCommit,
         );
       const commitTerm = member.termAt(commitIndex);
       clusterState.invariants.onCommit(term, commitIndex, commitTerm);
       if (isLeading) this.quorum(before, commitIndex, commitTerm);
     }
     if (this.snapshotEvent === 'has saved a snapshot') this.checkLogCompacted(member);
-    if (this.snapshotEvent !== null) this.testCrashRecovery(member, this.snapshotEvent);
-    if (this.hasReplacedTail) this.testCrashRecovery(member, 'has replaced the end of its log');
-    else if (member.appliedIndex >= this.replacedIndex) {
-      this.replacedIndex = Infinity;
-      this.testCrashRecovery(member, 'has applied a replacing entry');
-    }
+    this.crashRecovery.afterInput(member, this.snapshotEvent);
+    this.snapshotEvent = null;
     if (this.isRestored && process.disk.faultsHit === 0)
       clusterState.invariants.audit.check(member, process.config, process.tokenHolders);
-    this.hasReplacedTail = this.hasAppended = this.isRestored = false;
+    this.hasAppended = this.isRestored = false;
     if (this.acknowledgedIndex === 0) return;
     this.quorum(before, this.acknowledgedIndex, this.acknowledgedTerm);
     this.acknowledgedIndex = 0;
-  }
-
-  /**
-   * Tests crash recovery by booting from a copy of the disk after a simulated power loss. A boot reads all
-   * files, so only a few occurrences of each crash point are tested (`testedOccurrences`).
-   */
-  private testCrashRecovery(member: Member, action: keyof typeof crashPoints): void {
-    const kind = action + this.segmentBoundaryLabel();
-    this.snapshotEvent = null;
-    // A failed member, or a disk on which a fault has taken effect, cannot be tested. Return before counting
-    // this occurrence.
-    if (member.failed || this.process.disk.faultsHit > 0) return;
-    const count = this.countOccurrence(kind);
-    if (!testedOccurrences.includes(count)) return;
-    // If the end of the log was just overwritten, the new entries are only in the page cache. Keep unsynced
-    // writes in that case, so that the test covers those entries.
-    const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
-    this.bootAfterPowerLoss(
-      member,
-      crashPoints[action],
-      mode,
-      this.clusterState.random.fork(`rehearsal/${kind}/${count}`),
-    );
-  }
-
-  /**
-   * Returns a suffix for a crash point's name if the point lies at a WAL segment boundary, or else an empty
-   * string. Such points are counted and sampled separately, because a boot must pick the right segment there.
-   * The suffix is part of a random stream's label, so changing its text changes the run.
-   */
-  private segmentBoundaryLabel(): string {
-    const { disk, syncsDone } = this.process;
-    const isAtSnapshot = (name: string): boolean =>
-      parseSegmentName(name)?.firstIndex === this.snapshotIndex + 1;
-    if (this.snapshotEvent !== null && disk.list(walDirectory).some(isAtSnapshot))
-      return ' where a log file ends';
-    return syncsDone.newLogFiles > this.logFilesAtApply ? ' with a new log file' : '';
-  }
-
-  /**
-   * Called when the member passes a failpoint. During rare operations, such as snapshots and defragmentation,
-   * it may also test crash recovery. Each pair of consecutive failpoints gets one 1 in 4 chance per run.
-   */
-  onFailpoint(site: FailpointSite): void {
-    if (site === 'beforeCommit') this.clusterState.onTrigger('commit', this.process.number);
-    const { lastSite } = this;
-    this.lastSite = rareSites.has(site) ? site : null;
-    if (lastSite === null && this.lastSite === null) return;
-    const { member } = this.process;
-    const step = `${lastSite} ${site}`;
-    if (member === null || this.countOccurrence(step) !== 1) return;
-    const random = this.clusterState.random.fork(`rehearsal/${step}`);
-    if (random.chance(1, 4))
-      this.bootAfterPowerLoss(
-        member,
-        msg('storage/at-failpoint', 'is at {site}', { site }),
-        random.pick(['keep', 'drop', 'tear']),
-        random,
-      );
-  }
-
-  private countOccurrence(kind: string): number {
-    const { crashPointCounts } = this.clusterState;
-    const count = (crashPointCounts.get(kind) ?? 0) + 1;
-    crashPointCounts.set(kind, count);
-    return count;
-  }
-
-  private bootAfterPowerLoss(
-    member: Member,
-    action: StructuredMessage,
-    mode: CrashMode,
-    random: RandomStream,
-  ): void {
-    const { clusterState, process, snapshotIndex } = this;
-    const { appliedIndex, failed, stopped, state } = member;
-    if (failed || state === null || process.disk.faultsHit > 0) return;
-    const disk = diskAfterCrash(process.disk, mode, random);
-    if (random.fork('meta').chance(1, 2)) tearSpareMeta(disk);
-    const config = { ...process.config, bugs: process.startedWith };
-    const found = trialBoot(disk, random, config);
-    const consistentIndex = stopped ? state.consistentIndex.position.index : snapshotIndex;
-    const expected = { snapshotIndex, lastIndex: appliedIndex, consistentIndex };
-    clusterState.invariants.ordering.onCrashRecoveryTest(process.number, action, expected, found);
-    if (typeof found === 'string') return;
-    process.journal?.onReadBack(found.entries);
-    this.matchRecoveredLog(found.snapshotTerm, found.entries);
-    const other = found.entries.find(
-      ({ index, term }) => index <= appliedIndex && member.termAt(index) > 0 && member.termAt(index) !== term,
-    );
-    if (other !== undefined)
-      clusterState.invariants.ordering.onRecoveredOtherEntry(process.number, action, other.index);
   }
 
   /**
@@ -816,14 +658,18 @@ export class Observation implements MemberObserver {
     if (isPlanned || state === null) return;
     const left = unreadableIn(state.backend, store.finishedCompactRevision);
     this.clusterState.invariants.ordering.onCompacted(number, store.finishedCompactRevision, left);
-    if (this.process.disk.faultsHit === 0 && testedOccurrences.includes(this.countOccurrence('compaction')))
+    if (
+      this.process.disk.faultsHit === 0 &&
+      testedOccurrences.includes(this.clusterState.countOccurrence('compaction'))
+    )
       this.clusterState.invariants.audit.checkBatch(number, state.backend);
   }
 
   private onCampaign({ appliedIndex, commitIndex, role, configuration }: Member, term: number): void {
     const { seen, process, clusterState } = this;
-    if (!process.isLeaderTransfer && process.clock.isTrue) {
-      const silenceNs = seen.leader === 0 ? Infinity : clusterState.scheduler.nowNs - process.leaderContactNs;
+    if (!process.messages.isLeaderTransfer && process.clock.isTrue) {
+      const silenceNs =
+        seen.leader === 0 ? Infinity : clusterState.scheduler.nowNs - process.messages.leaderContactNs;
       const needsPreVote = process.config.preVote && (configuration?.voters.length ?? 0) > 1;
       const skippedPreVote = needsPreVote && role === 'candidate' && seen.role !== 'preCandidate';
       clusterState.invariants.ordering.onTimeout(process.number, silenceNs, skippedPreVote);
@@ -855,7 +701,7 @@ export class Observation implements MemberObserver {
     if (seen.role === 'leader' && role !== 'leader') clusterState.facts.stepDowns++;
     if (role === 'leader' && (seen.role !== 'leader' || seen.term !== term)) {
       clusterState.facts.becameLeader(term);
-      clusterState.invariants.ordering.onLeader(process.number, term, clusterState.scheduler.nowNs);
+      clusterState.invariants.leases.onLeader(process.number, term, clusterState.scheduler.nowNs);
       clusterState.onTrigger('lead', process.number);
       clusterState.invariants.onLeader(process.number, term, (index) => member.termAt(index));
       if (configuration !== null)
@@ -872,45 +718,11 @@ export class Observation implements MemberObserver {
   }
 }
 
-/**
- * The points at which crash recovery is tested, with their descriptions. The keys are part of random stream
- * labels, so renaming one changes which crashes are simulated.
- */
-const crashPoints = {
-  'has saved a snapshot': msg('storage/saved-snapshot', 'has saved a snapshot'),
-  'has installed a snapshot': msg('storage/installed-snapshot', 'has installed a snapshot'),
-  'has stopped cleanly': msg('storage/stopped-cleanly', 'has stopped cleanly'),
-  'has replaced the end of its log': msg('storage/replaced-tail', 'has replaced the end of its log'),
-  'has applied a replacing entry': msg(
-    'storage/applied-replacement',
-    'has applied an entry that replaced another',
-  ),
-};
-
 const logUses = {
   apply: msg('storage/applies-entry', 'applies an entry'),
   acknowledge: msg('storage/acknowledges-entries', 'acknowledges entries'),
   vote: msg('storage/votes', 'votes'),
 };
-
-/**
- * Damages the backend's older meta page, as a power loss can while the next commit overwrites it: the page
- * has a higher transaction id, and the old root and checksum. Only the checksum keeps a boot from choosing
- * it.
- */
-function tearSpareMeta(disk: VirtualDisk): void {
-  const txidOffset = pageHeaderBytes + 48;
-  const metasBytesMax = 2 * 65_536;
-  const size = disk.sizeBytes(dbPath);
-  if (size < 0) return;
-  try {
-    const { txid, pageBytes } = newestMeta(disk.read(dbPath, 0, Math.min(size, metasBytesMax)));
-    disk.flipBit(dbPath, (metaSlot(txid + 1) * pageBytes + txidOffset) * 8 + 30);
-  } catch (error) {
-    // The boot reports a file without a valid meta page.
-    if (!isStorageError(error)) throw error;
-  }
-}
 
 /** A new term resets the vote, so a vote for the same candidate as in an earlier term is a new one. */
 function isNewVote({ term, vote }: Member, before: RaftState): boolean {

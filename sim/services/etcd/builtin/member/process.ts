@@ -21,23 +21,14 @@ import { type NodeId, nodeId, NodeIdTable, type RequestId, requestId } from '../
 import { type BugId, type BugSwitches, isBugId } from '../../../../../core/bugs.ts';
 import { nsPerMs, requestTimeoutMsOf } from '../../../../../core/limits.ts';
 import {
-  type DiskErrorCode,
   FailpointCrash,
   type Log,
   type LogLevel,
   type Random,
   type Token,
 } from '../../../../../core/ports.ts';
-import {
-  type AppMessage,
-  type Message,
-  messageIndex,
-  messageReject,
-  MessageType,
-  messageTypeName,
-  type VoteMessage,
-} from '../../../../../core/raft/message.ts';
-import { dbPath, walDirectory } from '../../../../../core/server/boot.ts';
+import { type Message, MessageType, messageTypeName } from '../../../../../core/raft/message.ts';
+import { walDirectory } from '../../../../../core/server/boot.ts';
 import { type FailpointSite, type MemberConfig, memberDefaults } from '../../../../../core/server/config.ts';
 import { Member } from '../../../../../core/server/member.ts';
 import type {
@@ -51,7 +42,7 @@ import type { StopOptions } from '../../../../../core/server/stop.ts';
 import { rootName } from '../../../../../core/store/auth/records.ts';
 import type { AuthInfo } from '../../../../../core/store/auth/tokens.ts';
 import { type V2ReadResult, readV2, type V2Request } from '../../../../../core/store/v2/request.ts';
-import { type DiskObserver, VirtualMachine } from '../../../../run/machines/machine.ts';
+import { VirtualMachine } from '../../../../run/machines/machine.ts';
 import { argument, Kind, logLevelNames } from '../../../../trace/kinds.ts';
 import type { MachineView } from '../../../../trace/machine_view.ts';
 import type { Boundary, BoundaryKind } from '../../../../world/boundaries.ts';
@@ -70,18 +61,20 @@ import {
 import type { TokenHolder } from '../../invariants/backend_invariants.ts';
 import { ArmedFailpoints } from '../../state/failpoints.ts';
 import { JournalWriter } from '../../state/journal.ts';
-import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
 import { memberSettingsOf } from '../../state/knobs.ts';
 import { peerCloseMs } from '../../state/limits.ts';
 import { type LogLineage, LogRecorder } from './log_recorder.ts';
 import { MemberViewer } from './member_view.ts';
-import { Observation, type SyncsDone } from './observation.ts';
+import { Observation } from './observation.ts';
 import { type OperationLinks, OperationRecorder } from './operation_recorder.ts';
 import type { PeerResponseEnvelope } from './peer_calls.ts';
 import type { StreamEnvelope, StreamFrame } from './streams.ts';
 import { type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
 import { adminEndpoint, Ev, type ClusterState, type ClusterStateOptions } from '../../state/cluster_state.ts';
 import { timingOf } from '../../invariants/timing.ts';
+import { diskObserverOf, type SyncsDone } from './disk_observer.ts';
+import { type ArrivedCall, type ArrivedSnapshot, giveInput, Input } from './inputs.ts';
+import { MessageObservation } from './message_observation.ts';
 
 const syncedPath = argument('syncDone', 'file');
 
@@ -122,13 +115,6 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   journal: JournalWriter | null = null;
   member: Member | null = null;
   appliedRevision = 1;
-  leaderContactNs = -Infinity;
-  /** When the member, as leader, last received an append or heartbeat response, including replayed ones. */
-  followerResponseNs = -Infinity;
-  isLeaderTransfer = false;
-  /** When the member last sent a heartbeat. */
-  heartbeatSentNs = -Infinity;
-  confirmedCommit = 0;
   /**
    * The id of a put request that is waiting because the member knew no leader when it arrived, or null. It is
    * cleared when the member forwards any proposal or becomes leader. A liveness check uses it to detect a put
@@ -158,6 +144,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** The kind of input that the member is handling, as an `Input` value. */
   private input: number = Input.start;
   readonly syncsDone: SyncsDone;
+  readonly messages: MessageObservation;
   readonly logRecorder: LogRecorder;
   readonly operationRecorder: OperationRecorder;
 
@@ -165,7 +152,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private readonly transport: Transport;
   readonly config: MemberConfig;
   private readonly electionRandom: RandomStream;
-  private observation: Observation;
+  observation: Observation;
   private viewer: MemberViewer | null = null;
   /** The requests that have no response yet, oldest first. */
   readonly openRequests = new Map<RequestId, OpenRequest>();
@@ -207,7 +194,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     super(
       clusterState.world,
       config.id,
-      logWatch(clusterState, config.id, syncsDone, () => this.logRecorder, {
+      diskObserverOf(clusterState, config.id, syncsDone, () => this.logRecorder, {
         onRename: (path) => this.observeRename(path),
         onBoundary: (kind, path) => this.passEffect(kind, path),
       }),
@@ -236,6 +223,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.electionRandom = clusterState.random.fork(`election/n${this.number}`);
     this.logRecorder = new LogRecorder(clusterState.trace, this, lineage);
     this.operationRecorder = new OperationRecorder(clusterState.trace, this, links);
+    this.messages = new MessageObservation(clusterState, this);
     this.observation = new Observation(clusterState, this);
   }
 
@@ -329,7 +317,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       },
     });
     this.tokens = tokens;
-    this.confirmedCommit = 0;
+    this.messages.confirmedCommit = 0;
     this.peerActivity = new PeerActivity(this.clock);
     this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
     const { journal } = this.clusterState;
@@ -498,109 +486,20 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   timeOut(cause: number): void {
     // The invariants must take the leader for silent, as the member does.
-    this.leaderContactNs = -Infinity;
+    this.messages.leaderContactNs = -Infinity;
     this.handle(Input.timeOut, cause, 0, null);
   }
 
   message(message: Message, cause: number): void {
     if (!this.passInput('receive', message.from, messageTypeName(message.type))) return;
-    this.observeMessage(message);
+    this.messages.onReceived(message);
     this.handle(Input.message, cause, 0, message);
-  }
-
-  /** Reports an incoming message to the invariants before the member handles it. */
-  private observeMessage(message: Message): void {
-    const { type, from, to, term } = message;
-    const { ordering } = this.clusterState.invariants;
-    const { role, state, term: ownTerm } = this.requireMember();
-    if (this.clusterState.wireMode) this.checkValidation(message);
-    this.isLeaderTransfer =
-      type === MessageType.timeoutNow || (type === MessageType.vote && (message.context ?? '') !== '');
-    const isFromLeader = (type === MessageType.app || type === MessageType.heartbeat) && term >= ownTerm;
-    // A member ignores messages from removed members and messages addressed to another member.
-    const isAccepted = to === this.number && state?.membership.get(from) !== undefined;
-    this.peerActivity.onReceived(from, isAccepted && this.serves);
-    if (isFromLeader && isAccepted) this.leaderContactNs = this.clusterState.scheduler.nowNs;
-    if (type === MessageType.heartbeat) this.confirmedCommit = Math.max(this.confirmedCommit, message.commit);
-    else if (type === MessageType.app) this.observeAppend(message);
-    else if (type === MessageType.vote || type === MessageType.preVote) this.observeVoteRequest(message);
-    if (role !== 'leader') return;
-    if (type === MessageType.appResp && term === ownTerm && !messageReject(message))
-      ordering.onAppendResponse(this.number, term, from, messageIndex(message));
-    if (type === MessageType.appResp || type === MessageType.heartbeatResp)
-      this.followerResponseNs = this.clusterState.scheduler.nowNs;
-    const voters = this.requireMember().configuration;
-    if (voters === null) return;
-    if (type === MessageType.readIndex)
-      ordering.onReadRequest(this.number, ownTerm, from, message.context, voters);
-    else if (type === MessageType.heartbeatResp && term === ownTerm)
-      ordering.onHeartbeatResponse(this.number, ownTerm, from, message.context, voters);
-  }
-
-  /**
-   * Records up to which index an incoming append proves that the member's log matches the leader's. If the
-   * append's previous entry does not match, it proves nothing. Otherwise the proof ends at the append's last
-   * entry, because later entries in the member's log may be left over from another term.
-   */
-  private observeAppend({ term, index, logTerm, entries, commit }: AppMessage): void {
-    const own = this.requireMember().termAt(index);
-    const matched = own === logTerm || own === inSnapshot ? index + entries.length : 0;
-    this.clusterState.invariants.ordering.onAppendMatched(this.number, term, matched);
-    this.confirmedCommit = Math.max(this.confirmedCommit, Math.min(commit, matched));
-  }
-
-  private observeVoteRequest({ type, from, term, logTerm, index }: VoteMessage): void {
-    const member = this.requireMember();
-    const { ordering } = this.clusterState.invariants;
-    const { lastIndex = 0 } = member.status() ?? {};
-    const lastTerm = member.termAt(lastIndex);
-    if (logTerm > lastTerm || (logTerm === lastTerm && index >= lastIndex))
-      ordering.onUpToDate(this.number, from, term);
-    // A pre-vote for a term that has already begun cannot depose the leader, so granting it is always allowed
-    // (Infinity).
-    if (type === MessageType.preVote)
-      ordering.onPreVoteRequest(
-        this.number,
-        from,
-        term,
-        term > member.term ? this.leaderSilenceNs() : Infinity,
-      );
-  }
-
-  /**
-   * Checks that the member's message validation accepts every genuine, current message from a peer. On a real
-   * network, the member would drop a message that fails validation.
-   */
-  private checkValidation(message: Message): void {
-    const member = this.requireMember();
-    const { type, to, term } = message;
-    // Skip stale messages. An append response to a former leader counts as stale, because that member may
-    // have lost the acknowledged entries in a restart.
-    const isLate =
-      (term > 0 && term < member.term) || (type === MessageType.appResp && member.role !== 'leader');
-    if (isLate || to !== this.number || this.disk.faultsHit > 0) return;
-    const problem = member.invalidMessageReason(message);
-    if (problem !== null)
-      this.clusterState.invariants.responses.onRefusal(this.number, messageTypeName(type), problem, false);
-  }
-
-  /**
-   * Returns the time since the member last received a message from its leader. Returns Infinity if the member
-   * is not a follower with a known leader, or if its clock is inaccurate.
-   */
-  private leaderSilenceNs(): number {
-    const { role, leader } = this.requireMember();
-    const isLed = role === 'follower' && leader !== 0 && this.clock.isTrue;
-    return isLed ? this.clusterState.scheduler.nowNs - this.leaderContactNs : Infinity;
   }
 
   snapshot(message: Message, database: Uint8Array, cause: number): void {
     if (!this.passInput('receive', message.from, messageTypeName(message.type))) return;
     const arrived: ArrivedSnapshot = { message, database };
-    this.checkValidation(message);
-    this.peerActivity.onReceived(message.from);
-    if (message.type === MessageType.snap)
-      this.confirmedCommit = Math.max(this.confirmedCommit, message.snapshot.metadata.index);
+    this.messages.onSnapshotReceived(message);
     this.handle(Input.snapshot, cause, 0, arrived);
     this.clusterState.onTrigger('snapshotReceived', this.number);
   }
@@ -898,7 +797,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   send(_to: NodeId, message: Message): void {
-    this.observeSend(message);
+    this.messages.onSent(message);
     this.journal?.onSend(message);
     if (message.type === MessageType.prop) this.unproposed = null;
     const event = this.transport.sendMessage(this.number, this.cause, message);
@@ -911,51 +810,6 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.transport.sendSnapshot(this.number, this.cause, this.incarnation, message, database);
     this.passEffect('send', message.to, messageTypeName(message.type));
     this.clusterState.onTrigger('snapshotSent', this.number);
-  }
-
-  /**
-   * Reports an outgoing Raft message to the invariants. For example, they record each acknowledged entry and
-   * granted vote, because those must survive a crash.
-   */
-  private observeSend(message: Message): void {
-    const { invariants } = this.clusterState;
-    if (message.type === MessageType.appResp && !messageReject(message)) {
-      const index = messageIndex(message);
-      this.observation.onAcknowledged(message.term, index);
-      invariants.onAppendAcknowledged(this.number, index, this.requireMember().termAt(index));
-      if (index > this.requireMember().commitIndex)
-        invariants.ordering.onAcknowledged(this.number, message.term, index);
-    } else if (message.type === MessageType.voteResp && !messageReject(message)) {
-      this.observation.onLogUsed('vote');
-      this.observation.onVoteSent(message.term, message.to);
-      invariants.ordering.onVoteOrPreVoteGranted(this.number, message.to, message.term);
-    } else if (message.type === MessageType.vote) {
-      this.observation.onVoteSent(message.term, this.number);
-    } else if (message.type === MessageType.heartbeat) {
-      this.heartbeatSentNs = this.clusterState.scheduler.nowNs;
-      invariants.ordering.onHeartbeat(this.number, message.term, message.context);
-      invariants.ordering.onCommitSent(this.number, message.term, message.to, message.commit);
-    } else if (message.type === MessageType.timeoutNow) {
-      this.observation.onTimeoutNowSent(message.to, message.term);
-    } else if (message.type === MessageType.app) {
-      invariants.ordering.onAppendSent(
-        this.number,
-        message.term,
-        message.to,
-        message.index + message.entries.length,
-      );
-      if (message.entries.length > 1) {
-        const bytes = message.entries.reduce((sum, { data }) => sum + data.length, 0);
-        invariants.local.onAppendSent(this.number, bytes, this.config.messageBytesMax);
-      }
-    } else if (message.type === MessageType.preVoteResp && !messageReject(message)) {
-      invariants.ordering.onPreVote(this.number, message.to, message.term);
-      invariants.ordering.onVoteOrPreVoteGranted(this.number, message.to, message.term);
-    } else if (message.type === MessageType.readIndexResp) {
-      const voters = this.requireMember().configuration;
-      const { term, to, context } = message;
-      if (voters !== null) invariants.ordering.onReadConfirmed(this.number, term, to, context, voters);
-    }
   }
 
   respondV2(request: RequestId, response: V2Result): void {
@@ -992,7 +846,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { role, term, configuration } = this.requireMember();
     const { invariants } = this.clusterState;
     if (role !== 'leader' || !this.clock.isTrue) return;
-    invariants.ordering.onRenewal(this.number, term, arrivedNs);
+    invariants.leases.onRenewal(this.number, term, arrivedNs);
     const isAtOnce = this.input === Input.request || this.input === Input.peerRequest;
     if (isAtOnce && configuration !== null)
       invariants.ordering.onRenewedAtOnce(this.number, term, configuration);
@@ -1009,13 +863,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     { envelope, arrivedNs, committedIndex }: OpenRequest,
     response: ClientResponse,
   ): void {
-    const { ordering } = this.clusterState.invariants;
+    const { ordering, leases } = this.clusterState.invariants;
     const { appliedIndex, term } = this.requireMember();
     if (isLinearizable(envelope.request)) ordering.onRead(this.number, appliedIndex, committedIndex);
     if (response.kind === 'lease_keep_alive')
-      ordering.onLeaseResponse(term, response.lease_keep_alive, arrivedNs);
+      leases.onLeaseResponse(term, response.lease_keep_alive, arrivedNs);
     if (response.kind !== 'lease_grant') return;
-    ordering.onLeaseResponse(term, response.lease_grant, arrivedNs);
+    leases.onLeaseResponse(term, response.lease_grant, arrivedNs);
     this.clusterState.onTrigger('lease', this.number);
   }
 
@@ -1073,74 +927,10 @@ function isLinearizable(request: ClientRequest): boolean {
   return request.kind === 'range' && request.range.serializable !== true;
 }
 
-/** The kinds of input. Numbers avoid allocating closures on this hot path. */
-const Input = {
-  start: 0,
-  timer: 1,
-  message: 2,
-  disk: 3,
-  request: 4,
-  snapshot: 5,
-  snapshotSent: 6,
-  peerRequest: 7,
-  peerResponse: 8,
-  stream: 9,
-  terminate: 10,
-  v2Request: 11,
-  timeOut: 12,
-} as const;
-
-interface ArrivedCall {
-  readonly from: NodeId;
-  readonly call: PeerCall;
-}
-
-interface ArrivedSnapshot {
-  readonly message: Message;
-  readonly database: Uint8Array;
-}
-
 class SimulatorTokens extends TrackedTokens {
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
     return token === simulatorToken ? { username: rootName, revision } : super.info(token, revision, nowNs);
   }
-}
-
-/**
- * Passes one input to the member. `input` is an `Input` value, which determines the meaning of `token` and
- * `payload`.
- */
-function giveInput(member: Member, input: number, token: number, payload: unknown): void {
-  if (input === Input.message) member.onMessage(payload as Message);
-  else if (input === Input.timer) member.onTimer(token);
-  else if (input === Input.disk) member.onDisk(token, payload as DiskErrorCode | null);
-  else if (input === Input.request) {
-    const { request, token: authToken } = payload as RequestEnvelope;
-    member.onRequest(requestId(token), request, authToken);
-  } else giveRare(member, input, token, payload);
-}
-
-function giveRare(member: Member, input: number, token: number, payload: unknown): void {
-  if (input === Input.start) member.start();
-  else if (input === Input.snapshot) {
-    const { message, database } = payload as ArrivedSnapshot;
-    member.onSnapshot(message, database);
-  } else if (input === Input.snapshotSent) member.onSnapshotSent(nodeId(token), payload as boolean);
-  else if (input === Input.peerRequest) {
-    const { from, call } = payload as ArrivedCall;
-    member.onPeerCall(requestId(token), from, call);
-  } else if (input === Input.peerResponse) member.onPeerResponse(token, payload as PeerResponse | null);
-  else if (input === Input.terminate) member.stop(payload as StopOptions | undefined);
-  else if (input === Input.timeOut) member.timeOut();
-  else if (input === Input.v2Request) member.onV2Request(requestId(token), payload as V2Request);
-  else giveFrame(member, token, payload as StreamFrame);
-}
-
-function giveFrame(member: Member, stream: number, frame: StreamFrame): void {
-  if (frame.kind === 'open') member.onWatchOpen(stream, frame.window, frame.token);
-  else if (frame.kind === 'request') member.onWatchRequest(stream, frame.request);
-  else if (frame.kind === 'taken') member.onWatchTaken(stream, frame.count);
-  else if (frame.kind === 'closed') member.onWatchClosed(stream);
 }
 
 const clusterId = 1n;
@@ -1182,43 +972,4 @@ export function memberConfigs(options: ClusterStateOptions): MemberConfig[] {
     ids: new NodeIdTable(bindings),
     bugs,
   }));
-}
-
-// --- Reporting disk writes and syncs to the durability invariants and the trace
-
-function isLog(path: string): boolean {
-  return (
-    path.startsWith(walDirectory) &&
-    (path.length === walDirectory.length || path[walDirectory.length] === '/')
-  );
-}
-
-function logWatch(
-  clusterState: ClusterState,
-  member: number,
-  done: SyncsDone,
-  recorder: () => LogRecorder,
-  ofAnyFile: Pick<DiskObserver, 'onRename' | 'onBoundary'>,
-): DiskObserver {
-  const { invariants } = clusterState;
-  return {
-    ...ofAnyFile,
-    watches: isLog,
-    onWrite: () => invariants.logs.onWrite(member),
-    onSyncStarted(sync) {
-      invariants.logs.onSyncStarted(member, sync);
-      recorder().onSyncStarted(sync);
-      // With details, `onBoundary` reports this sync with its path.
-      if (!clusterState.world.boundaries.isDetailed) clusterState.onTrigger('sync', member);
-    },
-    onFault: (fault, path, event) => recorder().onFault(event, fault, path),
-    onSyncDone(path, sync, failed, event) {
-      recorder().onSyncDone(event, sync, path, failed);
-      invariants.logs.onSyncDone(member, sync, path, failed);
-      if (path === dbPath) done.backend++;
-      else if (path.endsWith('.wal')) done.log++;
-      else if (path.endsWith('.wal.tmp')) done.newLogFiles++;
-    },
-    onSyncLost: (sync) => invariants.logs.onSyncLost(member, sync),
-  };
 }

@@ -112,7 +112,7 @@ function validEvents(seed: number): Seen[] {
  * `wrong` may name one step to take too early.
  */
 function reportTerm(
-  { ordering: reported, responses, audit }: Invariants,
+  { ordering: reported, leases, clients, responses, audit }: Invariants,
   { member, term, wrong }: Of<'leadership'>,
 ): void {
   const readContext = fromText('a read');
@@ -125,8 +125,8 @@ function reportTerm(
   reported.onTimeout(member, Infinity, wrong === 'leaderStability' && term % 3 === 1);
   reported.onAppendResponse(member, term, follower, 7);
   reported.onTimeoutNow(member, term, follower, wrong === 'leaderStability' && term % 3 === 2 ? 8 : 7);
-  reported.onLeader(member, term, nowNs);
-  reported.onRenewal(other(member), wrong === 'leadersRenew' ? term - 1 : term, nowNs + 5 * nsPerSecond);
+  leases.onLeader(member, term, nowNs);
+  leases.onRenewal(other(member), wrong === 'leadersRenew' ? term - 1 : term, nowNs + 5 * nsPerSecond);
   reported.onHeartbeat(member, term, fromText('1'));
   reported.onReadRequest(member, term, follower, readContext, voters);
   reported.onHeartbeatResponse(
@@ -140,12 +140,12 @@ function reportTerm(
   reported.onReadConfirmed(member, term, follower, readContext, voters);
   reported.onProposalDone(member, 2 * term, 7);
   reported.onProposalDone(member, wrong === 'uniqueProposals' ? 2 * term : 2 * term + 1, 8);
-  reported.onLeaseResponse(term, { ID: 1n, TTL: 5 }, nowNs);
+  leases.onLeaseResponse(term, { ID: 1n, TTL: 5 }, nowNs);
   const lease = { id: 1n, ttl: 5, remainingTtl: 0, expiryMs: term * 100_000 + 5000 };
   const off = [{ remainingTtl: 4 }, { expiryMs: lease.expiryMs - 1 }, { expiryMs: lease.expiryMs + 4000 }][
     term % 3
   ];
-  reported.onLeaseTimes(member, term, [wrong === 'leaseTimes' ? { ...lease, ...off } : lease], nowNs);
+  leases.onLeaseTimes(member, term, [wrong === 'leaseTimes' ? { ...lease, ...off } : lease], nowNs);
   const received = { watch_id: 1, events: [{}] } as unknown as WatchResponse;
   reported.onWatchResponse(member, term, {
     ...received,
@@ -154,7 +154,7 @@ function reportTerm(
   });
   if (wrong === 'endedWatches' && term % 2 === 1) reported.onStreamClosed(term);
   reported.onWatchResponse(member, term, received);
-  reported.onClaim(4, 1n, nowNs, wrong === 'claimedLeases' ? nowNs - 1 : nowNs);
+  clients.onClaim(4, 1n, nowNs, wrong === 'claimedLeases' ? nowNs - 1 : nowNs);
   reported.onAppendMatched(member, term, 7);
   reported.onFollowerCommit(member, wrong === 'followerCommit' && term % 2 === 0 ? 8 : 7, 7);
   reported.onAcknowledged(member, term, wrong === 'followerCommit' && term % 2 === 1 ? 8 : 7);
@@ -172,8 +172,8 @@ function reportTerm(
     wrong === 'bootableDisk' ? lost : { ...owed, lastIndex: 8 },
   );
   reported.onChange(member, 9, 7, wrong === 'singleChanges' ? 6 : 7);
-  reported.onWatchRead(4, 1, wrong === 'watchDelivery' ? { kind: 'progress', revision: 7 } : null, null);
-  reported.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
+  clients.onWatchRead(4, 1, wrong === 'watchDelivery' ? { kind: 'progress', revision: 7 } : null, null);
+  clients.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
   responses.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'justifiedRejections');
   responses.onCall(4, 1, wrong === 'attempts' ? () => verbatim('it is given up') : null);
   responses.compareReported(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');

@@ -11,11 +11,8 @@ import { type Entry, EntryType } from '../../../../../core/raft/entry.ts';
 import { verbatim } from '../../../../../sim/base/message.ts';
 import { checkEtcd } from '../../../../../sim/services/etcd/checkers/etcd_checks.ts';
 import type { ReceivedResponse } from '../../../../../sim/services/etcd/checkers/history/etcd_history.ts';
-import {
-  CallHistory,
-  etcdHistoryOf,
-  type RecordedCall,
-} from '../../../../../sim/services/etcd/clients/call_history.ts';
+import { CallHistory, type RecordedCall } from '../../../../../sim/services/etcd/clients/call_history.ts';
+import { etcdHistoryOf } from '../../../../../sim/services/etcd/clients/checker_histories.ts';
 import { timingOf } from '../../../../../sim/services/etcd/invariants/timing.ts';
 import {
   Evidence,

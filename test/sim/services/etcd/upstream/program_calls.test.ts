@@ -19,7 +19,8 @@ import {
 import { fromText } from '../../../../../core/base/bytes.ts';
 import { FrameFlag, FrameType, http2Preface } from '../../../../../sim/protocols/http2.ts';
 import { ExchangeLog } from '../../../../../sim/services/etcd/checkers/api/exchanges.ts';
-import { CallHistory, registersOf } from '../../../../../sim/services/etcd/clients/call_history.ts';
+import { CallHistory } from '../../../../../sim/services/etcd/clients/call_history.ts';
+import { registersOf } from '../../../../../sim/services/etcd/clients/checker_histories.ts';
 import { ProgramRecorder } from '../../../../../sim/services/etcd/clients/program_recorder.ts';
 import { GrpcTap } from '../../../../../sim/services/etcd/upstream/grpc_tap.ts';
 import { ProgramConnection } from '../../../../../sim/services/etcd/upstream/program_calls.ts';
