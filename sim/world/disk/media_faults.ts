@@ -2,8 +2,8 @@
 import { sectorBytes } from '../../../core/limits.ts';
 import type { RandomStream } from '../random.ts';
 import { isUnder } from './faults.ts';
-import { type Ranges, touchedSectors, VirtualFile } from './files.ts';
-import { Namespace } from './names.ts';
+import { type Ranges, touchedSectors, type VirtualFile } from './files.ts';
+import type { Namespace } from './names.ts';
 
 /** The location of a sector in a file's durable contents. */
 export interface Sector {

@@ -1,7 +1,7 @@
 /** Reports a member's disk writes and syncs to the durability invariants and the trace. */
 import { dbPath, walDirectory } from '../../../../../core/server/boot.ts';
 import type { DiskObserver } from '../../../../run/machines/machine.ts';
-import { LogRecorder } from './log_recorder.ts';
+import type { LogRecorder } from './log_recorder.ts';
 import type { ClusterState } from '../../state/cluster_state.ts';
 
 /**

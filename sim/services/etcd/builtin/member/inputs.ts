@@ -2,7 +2,7 @@
 import { type NodeId, nodeId, requestId } from '../../../../../core/base/ids.ts';
 import type { DiskErrorCode } from '../../../../../core/ports.ts';
 import type { Message } from '../../../../../core/raft/message.ts';
-import { Member } from '../../../../../core/server/member.ts';
+import type { Member } from '../../../../../core/server/member.ts';
 import type { PeerResponse, PeerCall } from '../../../../../core/server/ports.ts';
 import type { StopOptions } from '../../../../../core/server/stop.ts';
 import type { V2Request } from '../../../../../core/store/v2/request.ts';

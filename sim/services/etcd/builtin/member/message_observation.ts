@@ -9,8 +9,8 @@ import {
   type VoteMessage,
 } from '../../../../../core/raft/message.ts';
 import type { MemberConfig } from '../../../../../core/server/config.ts';
-import { Member } from '../../../../../core/server/member.ts';
-import { PeerActivity } from '../../invariants/response_invariants.ts';
+import type { Member } from '../../../../../core/server/member.ts';
+import type { PeerActivity } from '../../invariants/response_invariants.ts';
 import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
 import type { ClusterState } from '../../state/cluster_state.ts';
 import type { VirtualDisk } from '../../../../world/disk/disk.ts';
