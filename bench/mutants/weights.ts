@@ -6,6 +6,8 @@
  * 2. A mutant that affects most runs favours no scenario, and is left out. Each other mutant is switched on
  *    in a few of the runs that it affects, until one fails.
  * 3. The mutants that were found decide each scenario's runs (allot_runs.ts).
+ *
+ * The weights fit their own sample, so evaluate them with another `--sample-seed`.
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -31,6 +31,7 @@ export function start(
   size: number,
   directory: string,
   onLine = (_line: string): void => {},
+  moreFlags: Readonly<Record<string, string>> = {},
 ): Member {
   const flags = {
     name: `n${member}`,
@@ -42,6 +43,7 @@ export function start(
     'initial-cluster': Array.from({ length: size }, (_, at) => `n${at + 1}=${peerUrl(at + 1)}`).join(),
     'snapshot-count': 50,
     'snapshot-catchup-entries': 5,
+    ...moreFlags,
   };
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   const child = spawn(etcd, args, { stdio: ['ignore', 'ignore', 'pipe'] });

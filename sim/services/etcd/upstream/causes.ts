@@ -69,6 +69,18 @@ export const readOfOldBackend: Matcher = (violation, { evidence }) => {
   return member.logged('closesBackend').length > ended;
 };
 
+/** The compactor proposed while the member was still starting. */
+export const compactionBeforeStart: Matcher = (violation, { evidence }) => {
+  const member = panicked(
+    violation,
+    /nil pointer dereference, at \S+processInternalRaftRequestOnce/,
+    evidence,
+  );
+  return (
+    member?.logged('serves').length === 0 && member.panicStack.some((call) => call.includes('v3compactor.'))
+  );
+};
+
 /** A power loss brought back a segment that the member had removed, but not the next one. */
 export const partlyUndonePurge: Matcher = (violation, { evidence }) => {
   const member = panicked(violation, /crc mismatch/, evidence);
@@ -105,12 +117,16 @@ export const lostRename: Matcher = ({ atNs }, { evidence }) => evidence.staleDat
 
 // --- Alarms
 
-/** The leader has raised CORRUPT because of the hash of a revision without keys. */
-export const emptyStoreAlarm: Matcher = ({ id, atNs }, { evidence }) =>
-  id === 'api/alarms' &&
-  evidence.processes
-    .flatMap((each) => each.logged('differingHash'))
-    .some((line) => line.ns <= atNs && evidence.emptyRevisions.has(Number(line['leader-revision'])));
+/** The hash of a revision without keys has made the leader raise CORRUPT, or a member refuse to start. */
+export const emptyStoreMismatch: Matcher = (violation, { evidence }) => {
+  const isEmpty = (revision: unknown): boolean => evidence.emptyRevisions.has(Number(revision));
+  if (violation.id === 'api/alarms')
+    return evidence.processes
+      .flatMap((each) => each.logged('differingHash'))
+      .some((line) => line.ns <= violation.atNs && isEmpty(line['leader-revision']));
+  const member = panicked(violation, /found data inconsistency with peers/, evidence);
+  return isEmpty(member?.logged('differingInitialHash')[0]?.['local-member-revision']);
+};
 
 // --- Leases
 

@@ -30,6 +30,7 @@ const messages = {
   ],
   blockedRaft: ['timed out sending read state'],
   differingHash: ['Detected compaction hash mismatch'],
+  differingInitialHash: ['found different hash values from remote peer'],
   failedPromotion: ['failed to promote a member'],
   serves: ['ready to serve client requests'],
 } as const;

@@ -65,6 +65,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.readOfOldBackend,
   },
   {
+    id: 'etcd-early-compaction',
+    title: 'A member panics if an automatic compaction is due during its initial corruption check',
+    releases: everywhere,
+    matches: causes.compactionBeforeStart,
+  },
+  {
     // A purge does not sync the directory. POSIX allows the gap, but a journal such as ext4's prevents it.
     // The member exits with `walpb: crc mismatch`, until the segments before the gap are removed.
     id: 'etcd-purge-gap',
@@ -241,7 +247,7 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'The hash of a revision without keys changes with its compaction',
     releases: everywhere,
     trigger: 'emptyHash',
-    matches: causes.emptyStoreAlarm,
+    matches: causes.emptyStoreMismatch,
   },
   {
     id: 'etcd-early-progress',

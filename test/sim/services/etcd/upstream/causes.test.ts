@@ -171,6 +171,12 @@ function dereferenced(call: string, ...lines: string[]): Sample {
 }
 const [inAuth, closing] = ['v3/auth.(*authStore).IsAdminPermitted', 'closing old backend file'];
 
+function proposed(call: string): Sample {
+  const sample = new Sample().panic('nil pointer dereference, at etcdserver.processInternalRaftRequestOnce');
+  sample.leader.panicStack = [call];
+  return sample;
+}
+
 function orphaned(recorded: number, purged: number, ...left: number[]): Sample {
   const name = (index: number): string => `02-0${index}.snap`;
   const sample = new Sample().log(2, 'purged', { path: `/member/snap/${name(purged)}` });
@@ -335,6 +341,14 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a panic after the snapshot': () =>
         dereferenced(inAuth, closing, 'restored auth store', 'closed old backend file'),
       'a read by another store': () => dereferenced('v3/storage/mvcc.(*store).hash', closing),
+    },
+  ],
+  'etcd-early-compaction': [
+    () => proposed('v3compactor.(*Periodic).Run'),
+    {
+      'a member that has started': () =>
+        proposed('v3compactor.(*Periodic).Run').log(1, 'ready to serve client requests'),
+      'another proposal': () => proposed('v3rpc.(*kvServer).Put'),
     },
   ],
   'etcd-slow-revoke': [
@@ -513,4 +527,15 @@ it('attributes a contradiction of the history only if it cites a renewal of the 
     ({ id }) => filterOf(6, 18).identify({ ...violation, operations: [id] }, sample).cause?.['issue'],
   );
   expect(issues).toEqual([undefined, 'etcd-resumed-leader']);
+});
+
+it('excuses a failed corruption check at a start only at a revision without keys', () => {
+  const issues = [5, 6].map((revision) => {
+    const sample = new Sample()
+      .log(8, 'found different hash values from remote peer', { 'local-member-revision': revision })
+      .panic('discovery failed: 1 found data inconsistency with peers');
+    sample.evidence.emptyRevisions.add(5);
+    return filterOf(7, 5).identify(sample.check().violations[0] as Violation, sample).cause?.['issue'];
+  });
+  expect(issues).toEqual(['etcd-empty-hash', undefined]);
 });
