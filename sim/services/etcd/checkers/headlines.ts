@@ -1,6 +1,5 @@
 /** The headlines of the checks of etcd's history. The viewer loads this module. */
-import { msg } from '../../../base/message.ts';
-import type { Headlines } from '../../../trace/summary/service_profile.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
 
 const permissions = msg('headline/permissions', 'A response contradicts the users’ permissions.');
 const watchFilter = msg('headline/watch-filter', 'A watcher received an event that it had not asked for.');
@@ -15,7 +14,7 @@ const watchReliable = msg(
 );
 
 /** By property id. */
-export const checkerHeadlines: Headlines = {
+export const checkerHeadlines: Readonly<Record<string, StructuredMessage>> = {
   'v2/linearizability': msg(
     'headline/store-not-linearizable',
     'The responses do not fit one order of the operations on the store.',
