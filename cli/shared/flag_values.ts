@@ -56,7 +56,11 @@ const seedsMax = 1e12;
 /** The flags whose scope or default depends on the command, but whose meaning does not. */
 const sharedFlags = {
   at: { value: 'T', meaning: 'a virtual time in the run, such as 12.5s or 800ms', parse: parseTimeNs },
-  bug: { value: 'IDS', meaning: 'inject these comma-separated bugs', parse: (ids: string) => ids.split(',') },
+  bug: {
+    value: 'IDS',
+    meaning: 'inject these comma-separated bugs of `detcd etcd bugs`',
+    parse: (ids: string) => ids.split(','),
+  },
   from: {
     value: 'FIRST',
     meaning: 'the start of the range',

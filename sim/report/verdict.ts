@@ -130,12 +130,12 @@ function testLines(tests: VerdictNotes['tests'], verbose: boolean): string[] {
   const bySeeds = [...Map.groupBy(Object.keys(seeds), (name) => seeds[name] ?? 0)].sort(([a], [b]) => b - a);
   const shares = bySeeds.map(([count, names], at) => {
     const which = at === 0 ? plural(names.length, 'test') : abridge(names, verbose ? Infinity : itemsShown);
-    return `  ${plural(count, 'seed')}: ${which}`;
+    return `  ran in ${plural(count, 'seed')}: ${which}`;
   });
   return [
     `tests: ${grouped(passed.length)} passed at least once; ${plural(failures, 'failure')} in ${plural(results, 'result')}`,
-    ...(shares.length > 1 ? shares : []),
     ...(verbose ? passed : []).map((name) => `    ${name}`),
+    ...(shares.length > 1 ? shares : []),
   ];
 }
 

@@ -53,7 +53,7 @@ function knownIssuesPage(): string {
     ]);
   return [
     '# Known issues of upstream etcd',
-    'A run [avoids or tolerates](../how-to/test-upstream-etcd.md#known-issues) these issues, unless you pass the id as `--bug`. The releases are those that we take to be affected. [The findings](../reference/upstream-findings.md) list those that a script confirms.',
+    'A run [avoids or tolerates](../how-to/test-upstream-etcd.md#known-issues) these issues, unless you pass the id as `--bug`. The releases are those that we take to be affected. A _recognized_ issue is told by its cause. The others can only be avoided, and a failure that they cause does not name them. [The findings](../reference/upstream-findings.md) list those that a script confirms.',
     table(['Id', 'Issue', 'Releases', 'A run leaves out', 'Recognized'], rows),
   ].join('\n\n');
 }

@@ -100,7 +100,7 @@ function describeLeftOut(tests: readonly TestName[], period: number): Structured
   const names = tests.slice(0, namesShown).map(({ name }) => name);
   return msg(
     'tests/expensive',
-    '{names} (expensive, so run in one seed of {period}). For every seed, select only expensive tests with -run',
+    '{names} (expensive, so run in one seed of {period}). To run them in every seed, select only them with -run',
     { names: tests.length > namesShown ? [...names, '…'] : names, period },
   );
 }

@@ -54,7 +54,7 @@ describe.runIf(hasGo)('an expensive test', () => {
       './uneven: TestWorker': 3,
       './uneven: TestComputes': 2,
     });
-    expect(noteLines(notes)).toContain('  2 seeds: ./uneven: TestComputes');
+    expect(noteLines(notes)).toContain('  ran in 2 seeds: ./uneven: TestComputes');
   });
 
   it('is left out of a replay too, whatever has run before', () => {
