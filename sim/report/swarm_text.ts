@@ -136,13 +136,14 @@ const spansScenarios = (runs: FailureGroup['runs']): boolean =>
 /**
  * Returns a few messages that differ from the example's. Without a headline or a source line, only its
  * message tells one bug from another, as with the strings that one check returns. All panics have one
- * headline, so the same holds for them once they span scenarios.
+ * headline, and programs may throw through one helper, so the same holds for these once they span scenarios.
  */
 function otherMessagesOf({ example, runs }: FailureGroup): string[] {
-  const mayHidePanics = example.subject?.kind === 'panic' && spansScenarios(runs);
-  if ((example.headline !== undefined && !mayHidePanics) || example.location !== undefined) return [];
+  const hasLine = example.location !== undefined;
+  const mayHideBugs = (hasLine || example.subject?.kind === 'panic') && spansScenarios(runs);
+  if ((hasLine || example.headline !== undefined) && !mayHideBugs) return [];
   // One assertion panics with other members and indexes in each run.
-  const keyOf = (message: string): string => (mayHidePanics ? message.replaceAll(/\d+/g, '') : message);
+  const keyOf = (message: string): string => (mayHideBugs ? message.replaceAll(/\d+/g, '') : message);
   const messages = Map.groupBy(
     runs.flatMap(({ failures }) => failures[0]?.message ?? []),
     keyOf,

@@ -2,7 +2,8 @@
  * Follows the test for which a test binary is running code, and counts the work of each. A goroutine belongs
  * to the test that has started it, even after that test's end. overlay/test_owners.go reports each switch.
  *
- * Work leaves out logging and garbage collection, so an added log line hardly changes it.
+ * Work leaves out logging and garbage collection, so an added log line hardly changes it. A goroutine that
+ * outlives its test, as a shared worker does, works for the test that ran last.
  */
 import type { TestWork } from '../../run/workload/test_work.ts';
 import type { Scheduler } from '../../world/time.ts';
@@ -27,9 +28,14 @@ interface Owner {
 export class TestOwners {
   private readonly scheduler: Scheduler;
   private readonly workOf: (test: string) => TestWork;
+  private readonly isOpen: (test: string) => boolean;
   /** By id. The first stands for the code around the tests. */
   private readonly owners: Owner[];
   private owner: Owner;
+  /** The record to which the running goroutine's work is added. */
+  private charged: TestWork;
+  /** That of the last test that ran while it was open. */
+  private lastOpen: TestWork;
   private goroutine = 0;
   private isCounted = true;
   /** The counts at the last switch. */
@@ -37,11 +43,13 @@ export class TestOwners {
   private events: number;
 
   /** `workOf` returns the record to which a top-level test's work is added. */
-  constructor(scheduler: Scheduler, workOf: (test: string) => TestWork) {
+  constructor(scheduler: Scheduler, workOf: (test: string) => TestWork, isOpen: (test: string) => boolean) {
     this.scheduler = scheduler;
     this.workOf = workOf;
     this.owner = { name: '', goroutine: 0, work: workOf('') };
+    this.isOpen = isOpen;
     this.owners = [this.owner];
+    this.charged = this.lastOpen = this.owner.work;
     this.events = scheduler.processed;
   }
 
@@ -53,7 +61,7 @@ export class TestOwners {
   imports(memory: Memory): Imports {
     const chargeJumps = (): void => {
       const jumps = memory.uint64(jumpCounterAt);
-      if (this.isCounted) this.owner.work.cpuMs += (jumps - this.jumps) * jumpMs;
+      if (this.isCounted) this.charged.cpuMs += (jumps - this.jumps) * jumpMs;
       this.jumps = jumps;
     };
     return {
@@ -63,17 +71,21 @@ export class TestOwners {
         const [topLevel = name] = name.split('/', 1);
         this.goroutine = goroutine;
         this.owner = { name, goroutine, work: this.workOf(topLevel) };
+        this.charged = this.lastOpen = this.owner.work;
         return this.owners.push(this.owner) - 1;
       },
       runs_for: (test: number, goroutine: number, isCounted: number) => {
         chargeJumps();
         // A subtest's goroutine does not count: it has called `new_test` by now.
-        if (this.goroutine !== this.owner.goroutine) this.owner.work.isConcurrent = true;
+        if (this.goroutine !== this.owner.goroutine) this.charged.isConcurrent = true;
         this.owner = this.owners[test] as Owner;
+        const { work } = this.owner;
+        if (this.isOpen(work.name)) this.lastOpen = work;
+        this.charged = test === 0 ? work : this.lastOpen;
         this.goroutine = goroutine;
         this.isCounted = isCounted !== 0;
         // The events since the last switch have woken this goroutine.
-        this.owner.work.cpuMs += (this.scheduler.processed - this.events) * eventMs;
+        this.charged.cpuMs += (this.scheduler.processed - this.events) * eventMs;
         this.events = this.scheduler.processed;
       },
     };

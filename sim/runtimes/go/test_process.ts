@@ -70,6 +70,11 @@ export class TestProcess implements ProcessObserver {
     host.machine.preemption?.onTestProcessStart();
   }
 
+  /** Whether a test has started and not ended. */
+  isOpen(test: string): boolean {
+    return this.open.has(test);
+  }
+
   textToLog(line: string): string {
     return line.replace(framePattern, '');
   }
@@ -124,8 +129,9 @@ export class TestProcess implements ProcessObserver {
     const culprits = culprit === undefined ? innermost : [culprit];
     if (culprits.length === 0) this.listener.onFileFailure(failure);
     for (const each of culprits) this.end(each, failure);
-    for (const parent of [...this.open.values()].toReversed())
-      if (parent.inherited !== undefined) this.end(parent, failureOf(parent));
+    // The other tests run again, unless they have failed by now.
+    for (const test of [...this.open.values()].toReversed())
+      if (test.inherited !== undefined || test.errors.length > 0) this.end(test, failureOf(test));
   }
 
   private onFrame(frame: string, isPanicking: boolean): void {

@@ -123,10 +123,13 @@ function createRunner(
       const { Dir = '', Path = '' } = build.ownModule ?? {};
       const output =
         onTestOutput && new TestOutput(posix.join(Path, name), flags, finished !== undefined, onTestOutput);
-      const owners = new TestOwners(world.scheduler, (test) =>
-        work.getOrInsert(`${name} ${test}`, { file: name, name: test, cpuMs: 0, isConcurrent: false }),
-      );
       const observer = new TestProcess(host, Path, listener, output);
+      const owners = new TestOwners(
+        world.scheduler,
+        (test) =>
+          work.getOrInsert(`${name} ${test}`, { file: name, name: test, cpuMs: 0, isConcurrent: false }),
+        (test) => observer.isOpen(test),
+      );
       const startNs = world.scheduler.nowNs;
       let exitCode: number | undefined;
       const folder = posix.resolve(modulePath, name);

@@ -62,9 +62,11 @@ export function leaveOutExpensiveTests({ world, seed, baseline }: WorkloadContex
   if (whole === undefined) return [];
   // A test that skips itself gains nothing from more seeds.
   const skipped = keysOf(whole, 'skipped');
-  const leftOut = findExpensiveTests(whole.testWork.filter((test) => !skipped.has(keyOf(test)))).filter(
-    ({ period, isConcurrent }) => index % period !== 0 && !(isConcurrent && index < firstSeeds),
-  );
+  // A search need not include seed 1, so it could miss a failure of the baseline.
+  const passed = keysOf(whole, 'passed').difference(keysOf(whole, 'failed'));
+  const leftOut = findExpensiveTests(whole.testWork.filter((test) => !skipped.has(keyOf(test))))
+    .filter((test) => passed.has(keyOf(test)))
+    .filter(({ period, isConcurrent }) => index % period !== 0 && !(isConcurrent && index < firstSeeds));
   const names = leftOut.map(({ file, name }) => ({ file, name }));
   if (names.length === 0 || !passesWithout(names, whole, baseline(names))) return [];
   for (const [period, tests] of Map.groupBy(leftOut, (test) => test.period))
@@ -86,7 +88,7 @@ function passesWithout(
 const keyOf = ({ file, name }: TestName): string => `${file} ${name}`;
 
 /** Returns the top-level tests that have ended in this way. */
-function keysOf({ tests: files }: BaselineTests, status: 'passed' | 'skipped'): Set<string> {
+function keysOf({ tests: files }: BaselineTests, status: 'passed' | 'failed' | 'skipped'): Set<string> {
   return new Set(
     files.flatMap(({ file, tests }) =>
       tests.flatMap(({ name, [status]: count = 0 }) =>

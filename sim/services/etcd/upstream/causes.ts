@@ -64,7 +64,9 @@ export const supersededSnapshot: Matcher = (violation, { evidence }) => {
 /** The auth store read from a backend while a snapshot was replacing it. */
 export const readOfOldBackend: Matcher = (violation, { evidence }) => {
   const member = panicked(violation, /nil pointer dereference, at \S+bbolt\.\(\*Tx\)\.Bucket/, evidence);
-  if (member?.panicStack.some((call) => call.includes('auth.(*authStore)')) !== true) return false;
+  const isBelow = (name: string): boolean => member?.panicStack.some((call) => call.includes(name)) === true;
+  // The goroutine that replaces the backend cannot race with itself.
+  if (member === undefined || !isBelow('auth.(*authStore)') || isBelow('applySnapshot')) return false;
   const ended = Math.min(member.logged('closedBackend').length, member.logged('restoredAuth').length);
   return member.logged('closesBackend').length > ended;
 };
@@ -264,10 +266,14 @@ function isEarlyRenewal(call: RecordedCall, evidence: Evidence): boolean {
   return evidence.leadersWithin(call.callNs, call.returnNs).some(isBehind);
 }
 
-/** A process took itself for the leader when it resumed, and at once forwarded the lease's revocation. */
-function isRevokedAtResume(lease: bigint, { evidence, timing }: RunRecord): boolean {
+/** The entry that ended the lease came from a process that had just resumed, and took itself for the leader. */
+function isRevokedAtResume(lease: bigint, untilNs: number, { evidence, timing }: RunRecord): boolean {
+  const [first] = entriesWith(evidence, isRevokeOf(lease));
+  const revocation = first && evidence.entries.get(first.index);
+  if (revocation === undefined) return false;
   return evidence.processes.some(({ forwarded, resumedNs, led }) =>
-    requestsIn(forwarded, isRevokeOf(lease)).some(({ writtenNs }) => {
+    forwarded.some(({ writtenNs, data }) => {
+      if (writtenNs > untilNs || Buffer.compare(data, revocation.data) !== 0) return false;
       const lastNs = resumedNs.findLast((ns) => ns <= writtenNs) ?? -Infinity;
       const wasLeader = led.some(({ fromNs, toNs }) => fromNs <= lastNs && lastNs <= toNs);
       return wasLeader && writtenNs - lastNs <= timing.roundMs * nsPerMs;
@@ -277,15 +283,15 @@ function isRevokedAtResume(lease: bigint, { evidence, timing }: RunRecord): bool
 
 /** A former leader revoked the lease. That contradicts its renewals in each check that relies on them. */
 export const revokeAtResume: Matcher = (violation, run) => {
-  if (violation.id === 'discovery/timely-removal') return isRevokedAtResume(leaseOf(violation), run);
-  if (violation.id !== 'history/linearizability')
-    return ofRenewal((lease) => isRevokedAtResume(lease, run))(violation, run);
+  const isRevoked = (lease: bigint): boolean => isRevokedAtResume(lease, violation.atNs, run);
+  if (violation.id === 'discovery/timely-removal') return isRevoked(leaseOf(violation));
+  if (violation.id !== 'history/linearizability') return ofRenewal(isRevoked)(violation, run);
   const renewal = run.history.calls.find(
     ({ id, request, outcome }) =>
       violation.operations.includes(id) &&
       outcome?.status === 'ok' &&
       request.kind === 'lease_keep_alive' &&
-      isRevokedAtResume(request.lease_keep_alive.ID, run),
+      isRevoked(request.lease_keep_alive.ID),
   );
   return renewal !== undefined && forgetOutcome(renewal);
 };

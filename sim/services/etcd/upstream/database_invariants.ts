@@ -113,8 +113,8 @@ export class DatabaseInvariants {
   private isUnsynced = false;
   /** The databases that the member has received, with the indexes of their snapshots. */
   private readonly snapshots = new WeakMap<VirtualFile, number>();
-  /** The indexes of those that it has renamed to its database. */
-  private readonly installed = new Set<number>();
+  /** Those that it has renamed to its database. It may have received another copy of the same snapshot. */
+  private readonly installed = new WeakSet<VirtualFile>();
 
   constructor(owner: DatabaseOwner, invariants: Invariants, log: WrittenEntries) {
     this.owner = owner;
@@ -177,14 +177,17 @@ export class DatabaseInvariants {
     this.check(index === undefined ? 'commit' : 'snapshot');
     this.writtenBytes = Infinity;
     if (index === undefined) return;
-    this.installed.add(index);
+    this.installed.add(file);
     this.checkHolds(index, msg('storage/installed-snapshot', 'has installed a snapshot'));
   }
 
   /** Finds the newest installed snapshot whose file has its first name again. Call it after `onStart`. */
   findUndoneRename(): UndoneRename | null {
-    const files = this.owner.disk.list(snapDirectory).filter((name) => name.endsWith('.snap.db'));
-    const indexes = files.map((name) => Number.parseInt(name, 16)).filter((each) => this.installed.has(each));
+    const { disk } = this.owner;
+    const indexes = disk.list(snapDirectory).flatMap((name) => {
+      const file = name.endsWith('.snap.db') ? disk.fileAt(`${snapDirectory}/${name}`) : null;
+      return file !== null && this.installed.has(file) ? Number.parseInt(name, 16) : [];
+    });
     if (indexes.length === 0 || this.state === null) return null;
     return { snapshotIndex: Math.max(...indexes), consistentIndex: this.state.index };
   }

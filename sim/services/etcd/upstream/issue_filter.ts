@@ -202,6 +202,11 @@ export class IssueFilter {
     return { ...violation, details: [...hints, ...violation.details] };
   }
 
+  /** Whether a tolerated issue has matched a violation only because it came first. */
+  mayHaveCaused(issue: unknown): boolean {
+    return this.tolerated.some(({ id, breaksAnything }) => id === issue && breaksAnything === true);
+  }
+
   private match(
     violation: Violation,
     run: RunRecord,

@@ -44,6 +44,8 @@ export interface KnownIssue {
   readonly trigger?: IssueTrigger;
   /** Recognizes a violation that the bug has caused. It needs a positive and a negative test. */
   readonly matches?: causes.Matcher;
+  /** Whether it matches every later violation. One of the scenario's own properties is then undecided. */
+  readonly breaksAnything?: true;
 }
 
 /** A range of releases whose last one is affected too. */
@@ -266,6 +268,7 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A power loss just after a snapshot brings back the old database, with the new index',
     releases: everywhere,
     matches: causes.lostRename,
+    breaksAnything: true,
   },
 ];
 

@@ -236,8 +236,10 @@ function createUpstreamInstance(
       if (hasPrograms) issues.addTriggersOf(history);
       const voters = processes.filter(({ number }) => cluster.clusterState.roster.voters.includes(number));
       const identified = issues.identify(instance.identify?.(violation) ?? violation, run, voters);
-      const isSettled = identified.cause?.['issue'] !== undefined || ownIds.has(violation.id);
-      return isSettled ? identified : subject.setAside(identified);
+      if (ownIds.has(violation.id)) return identified;
+      const issue = identified.cause?.['issue'];
+      if (issue === undefined) return subject.setAside(identified);
+      return issues.mayHaveCaused(issue) ? subject.setAsideAfter(String(issue), identified) : identified;
     },
     isReady,
     bootMsMax: cluster.clusterState.timing.progressMs,

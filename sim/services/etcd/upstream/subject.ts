@@ -4,11 +4,11 @@ import type { World } from '../../../run/world/world.ts';
 import type { KnownFailure } from '../../../trace/known_failure.ts';
 import type { Violation } from '../../../trace/violation.ts';
 
-/** Sets apart the violations that `Subject.setAside` has marked. Their run is inconclusive. */
+/** Sets apart the violations that `Subject` has set aside. Their run is inconclusive. */
 export const afterOmission: KnownFailure = {
   id: '*',
   cause: { leftOut: '*' },
-  reason: 'it may follow from what the run left out to avoid a known issue',
+  reason: 'it may follow from a known issue, or from what the run left out to avoid one',
 };
 
 /** The settings, and the kinds of faults and requests, that one run's scenario has asked for itself. */
@@ -60,5 +60,18 @@ export class Subject {
       { kind: 'lostSubject' },
     );
     return { ...violation, cause: { leftOut: name } };
+  }
+
+  /** Marks a violation of a scenario's own property that came after an issue had damaged the cluster. */
+  setAsideAfter(issue: string, violation: Violation): Violation {
+    this.world.warn(
+      msg('upstream/after-issue', '{id} cannot be decided after the known issue {issue}: {violation}', {
+        id: violation.id,
+        issue,
+        violation: messageOf(violation),
+      }),
+      { kind: 'lostSubject' },
+    );
+    return { ...violation, cause: { leftOut: issue } };
   }
 }

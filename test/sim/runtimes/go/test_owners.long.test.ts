@@ -33,6 +33,11 @@ describe.runIf(hasGo)('a goroutine that ends the process', () => {
     expect(info.verdict.violations).toMatchObject([{ cause: { test: failed.at(-1) }, fields: { text } }]);
     expect(namesWith('passed', info)).toEqual(expect.arrayContaining(['TestBystander1', 'TestBystander2']));
   });
+
+  it('does not erase the error of another test', () => {
+    const info = infoOf(load('owners', 'Crowds|Complains'), 1);
+    expect(namesWith('failed', info)).toEqual(['TestComplains', 'TestCrowds']);
+  });
 });
 
 describe.runIf(hasGo)('an expensive test', () => {
@@ -71,6 +76,14 @@ describe.runIf(hasGo)('an expensive test', () => {
   ] as const)('runs in every seed if %s', ([, pattern, expected]) => {
     const info = infoOf(load('uneven', pattern), 9);
     expect([info.verdict.passed, topLevelIn(info)]).toEqual([true, expected]);
+  });
+
+  it('runs in every seed if it fails in seed 1', () => {
+    expect(namesWith('failed', infoOf(load('uneven', 'Cheap|Fails'), 9))).toEqual(['TestFails']);
+  });
+
+  it('is the one that keeps a shared worker busy, and not the one that has started it', () => {
+    expect(topLevelIn(infoOf(load('uneven', 'Pool'), 9))).toBe('PoolStarts');
   });
 
   it('runs in every seed of tests(), whose stored failures need it', () => {

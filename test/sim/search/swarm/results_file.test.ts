@@ -195,6 +195,15 @@ describe('the text and HTML reports', () => {
     expect(linesOf('mixed', [undecided, ...results.slice(2)])[0]).toBe('FAILED  mine: 2 of 3 seeds, 1 cause');
   });
 
+  it('show the other error of a scenario that throws through the same line', () => {
+    const runs = Object.entries({ a: 'negative', b: 'twice' }).map(([scenario, message]) => {
+      const run = failing(scenario, 1, 'process/no-failure', message);
+      const location = { file: 'lib.ts', line: 1 };
+      return { ...run, failures: run.failures.map((each) => ({ ...each, location })) };
+    });
+    expect(linesOf('helper', runs)).toEqual(expect.arrayContaining(['      in a, b', '      also: twice']));
+  });
+
   it('state the verdict first, each cause once with one command, and then the other reasons', () => {
     expect(linesOf('words', results)).toEqual([
       'FAILED  2 scenarios: 2 of 4 runs, 1 cause',

@@ -76,8 +76,9 @@ class Sample {
     return this;
   }
 
-  forward(at: number, request: RaftRequest, machine = 1): this {
-    const data = encodeRaftRequest({ header: { ID: 1 }, request });
+  /** Proposes the last entry, unless `id` is that of another request. */
+  forward(at: number, request: RaftRequest, machine = 1, id = this.leader.appliedIndex): this {
+    const data = encodeRaftRequest({ header: { ID: id }, request });
     this.evidence.onEntry({ index: 0, term: 0, type: EntryType.normal, data } as Entry, at * second, machine);
     return this;
   }
@@ -226,6 +227,7 @@ const checkpoint = (ID: bigint, left: number): RaftRequest => ({
   lease_checkpoint: { checkpoints: [{ ID, remaining_TTL: left }] },
 });
 const revoke: RaftRequest = { kind: 'lease_revoke', lease_revoke: { ID: 7n } };
+const revoked = () => cutShort().entry(10.2, 10.2, revoke);
 const outlived = (failedAt: number, lease = '7', error = 'raft proposal dropped') =>
   new Sample()
     .log(failedAt, 'failed to revoke lease', { 'lease-id': lease.padStart(16, '0'), error })
@@ -322,14 +324,15 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
     },
   ],
   'etcd-resumed-leader': [
-    () => cutShort().resume(10).forward(10.1, revoke),
+    () => revoked().resume(10).forward(10.1, revoke),
     {
-      'a former leader that was not paused': () => cutShort().resume().forward(10.1, revoke),
-      'a revocation long after the pause': () => cutShort().resume(10).forward(13, revoke),
-      'the pause of a follower': () => cutShort().resume(11).forward(11.1, revoke),
-      'the revocation by another member': () => cutShort().resume(10).forward(10.1, revoke, 2),
+      'a former leader that was not paused': () => revoked().resume().forward(10.1, revoke),
+      'a revocation long after the pause': () => revoked().resume(10).forward(13, revoke),
+      'the pause of a follower': () => revoked().resume(11).forward(11.1, revoke),
+      'the revocation by another member': () => revoked().resume(10).forward(10.1, revoke, 2),
+      'a revocation that did not end the lease': () => revoked().resume(10).forward(10.1, revoke, 1, 99),
       'the revocation of another lease': () =>
-        cutShort()
+        revoked()
           .resume(10)
           .forward(10.1, { kind: 'lease_revoke', lease_revoke: { ID: 6n } }),
     },
@@ -340,6 +343,7 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a panic without a snapshot': () => dereferenced(inAuth),
       'a panic after the snapshot': () =>
         dereferenced(inAuth, closing, 'restored auth store', 'closed old backend file'),
+      'a read by the snapshot itself': () => dereferenced(`${inAuth} applySnapshot`, closing),
       'a read by another store': () => dereferenced('v3/storage/mvcc.(*store).hash', closing),
     },
   ],
@@ -512,6 +516,7 @@ it('takes a snapshot for lost only if its receiver lost power before the respons
 it("attributes an instance's early removal only to the revocation of its own lease", () => {
   const issues = ['7', '6'].map((lease) => {
     const sample = new Sample()
+      .entry(10.2, 10.2, revoke)
       .resume(10)
       .forward(10.1, revoke)
       .report(11, 'discovery/timely-removal', { lease });
@@ -521,7 +526,7 @@ it("attributes an instance's early removal only to the revocation of its own lea
 });
 
 it('attributes a contradiction of the history only if it cites a renewal of the revoked lease', () => {
-  const sample = renew(granted(), 8, 10).resume(10).forward(10.1, revoke);
+  const sample = renew(granted(), 8, 10).entry(10.2, 10.2, revoke).resume(10).forward(10.1, revoke);
   const violation = createViolation({ id: 'history/linearizability' }, verbatim('sample'), 11 * second);
   const issues = sample.history.calls.map(
     ({ id }) => filterOf(6, 18).identify({ ...violation, operations: [id] }, sample).cause?.['issue'],

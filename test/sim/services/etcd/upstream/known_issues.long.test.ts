@@ -69,6 +69,31 @@ describe.runIf(hasGo)('upstream etcd', () => {
       'raft/state-machine-safety',
     );
     expect(runWith(snapshots, losing('keep'))).toMatchObject({ outcome: 'passed', known: undefined });
+    const own = { ...losing('drop'), check: () => 'wrong' };
+    expect(runWith(snapshots, own).outcome).toBe('inconclusive');
+    expect(runWith(snapshots, own, ['etcd-22498']).violated).toContain('scenario/check');
+  });
+
+  it('does not take a second copy of a snapshot for an undone rename', () => {
+    const result = runWith(snapshots, {
+      durationMs: 7000,
+      check: () => 'wrong',
+      *workload(client) {
+        yield* client.etcd.put(bytes('k'), bytes('v'), { endpoint: nodeId(1) });
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.moveLeader(1);
+        yield* forceSnapshot(nemesis, 2);
+        yield* nemesis.untilBoundary({ machine: 2, kind: 'log', text: 'received and saved database' });
+        nemesis.partition([2], nemesis.peers(2));
+        yield* nemesis.sleep(300);
+        nemesis.resetConnections([2], nemesis.peers(2));
+        nemesis.heal();
+        yield* nemesis.sleep(2000);
+        yield* nemesis.bounce(2, 50, 'keep');
+      },
+    });
+    expect(result).toMatchObject({ outcome: 'failed', violated: ['scenario/check'], known: undefined });
   });
 
   it('changes the hash of a revision without keys, and of no other', () => {

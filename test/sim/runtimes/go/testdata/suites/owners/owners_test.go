@@ -49,3 +49,20 @@ func TestSubtest(t *testing.T) {
 
 // It has passed by the time of the panic.
 func TestLeak(t *testing.T) { go later(crash) }
+
+var isCrowded bool
+
+func TestCrowds(t *testing.T) {
+	isCrowded = true
+	go later(crash)
+	wait(t)
+}
+
+// It passes alone.
+func TestComplains(t *testing.T) {
+	t.Parallel()
+	if isCrowded {
+		t.Error("crowded")
+	}
+	time.Sleep(time.Minute)
+}

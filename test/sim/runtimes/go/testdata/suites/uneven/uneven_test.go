@@ -3,6 +3,7 @@ package uneven
 import (
 	"log"
 	"os"
+	"sync"
 	"testing"
 	"time"
 )
@@ -57,3 +58,28 @@ func TestDepends(t *testing.T) {
 }
 
 func TestSkips(t *testing.T) { t.Skip() }
+
+func TestFails(t *testing.T) {
+	compute()
+	t.Error("wrong")
+}
+
+var jobs = make(chan func())
+
+var startWorker = sync.OnceFunc(func() {
+	go func() {
+		for job := range jobs {
+			job()
+		}
+	}()
+})
+
+// submit returns when the worker has done the job, and so takes the next one.
+func submit(job func()) {
+	startWorker()
+	jobs <- job
+	jobs <- func() {}
+}
+
+func TestPoolStarts(t *testing.T) { submit(func() {}) }
+func TestPoolWorks(t *testing.T)  { submit(compute) }
