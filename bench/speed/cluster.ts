@@ -65,9 +65,10 @@ async function runClient(number: number, connections: readonly Client[], { mix }
         ? textRequests.compareAndSwap(key, seen.get(key) ?? null, value)
         : textRequests[operation](key, value);
     const deadline = Date.now() + clientTimeoutMs;
-    let response: SuccessResponse | status;
-    do response = await send(connections[endpoint++ % connections.length] as Client, request, deadline);
-    while (response === status.UNAVAILABLE && operation === 'get');
+    const attempt = (): Promise<SuccessResponse | status> =>
+      send(connections[endpoint++ % connections.length] as Client, request, deadline);
+    let response = await attempt();
+    if (operation === 'get') while (response === status.UNAVAILABLE) response = await attempt();
     if (typeof response === 'number') continue;
     succeeded++;
     const result = toTextResult(response).value;
