@@ -266,7 +266,7 @@ function isEarlyRenewal(call: RecordedCall, evidence: Evidence): boolean {
   return evidence.leadersWithin(call.callNs, call.returnNs).some(isBehind);
 }
 
-/** The entry that ended the lease came from a process that had just resumed, and took itself for the leader. */
+/** The entry that ended the lease came from a process that resumed, and took itself for the leader. */
 function isRevokedAtResume(lease: bigint, untilNs: number, { evidence, timing }: RunRecord): boolean {
   const [first] = entriesWith(evidence, isRevokeOf(lease));
   const revocation = first && evidence.entries.get(first.index);

@@ -388,7 +388,9 @@ describe.runIf(hasGo)('upstream etcd', () => {
       *workload(client) {
         const peerURLs = [bytes('http://n2:2380'), bytes('http://n1:2380')];
         yield* client.sleep(500);
-        yield* client.etcd.call({ kind: 'member_update', member_update: { ID: 2n, peerURLs } });
+        // A run in which no update succeeds would be inconclusive.
+        for (const urls of [peerURLs.slice(0, 1), peerURLs])
+          yield* client.etcd.call({ kind: 'member_update', member_update: { ID: 2n, peerURLs: urls } });
         yield* client.etcd.call(put('a', 'b'));
       },
       *nemesis(nemesis) {
