@@ -83,6 +83,17 @@ export const compactionBeforeStart: Matcher = (violation, { evidence }) => {
   );
 };
 
+/** The member started with a database ahead of its commit index, and sent it before it had applied more. */
+export const snapshotBehindDatabase: Matcher = (violation, { evidence }) => {
+  const member = panicked(violation, /verifySnapshotIndex/, evidence);
+  const index = Number(member?.logged('restoredIndex')[0]?.['index']);
+  return (
+    index > Number(member?.logged('restarts')[0]?.['commit-index']) &&
+    String(member?.logged('failedJob')[0]?.['panic']).startsWith(`consistent_index(${index}) `) &&
+    member?.panicStack.some((call) => call.includes('createMergedSnapshotMessage')) === true
+  );
+};
+
 /** A power loss brought back a segment that the member had removed, but not the next one. */
 export const partlyUndonePurge: Matcher = (violation, { evidence }) => {
   const member = panicked(violation, /crc mismatch/, evidence);

@@ -73,6 +73,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.compactionBeforeStart,
   },
   {
+    id: 'etcd-early-snapshot',
+    title: 'With its assertions on, a leader panics if it sends a snapshot soon after its own crash',
+    releases: { 6: unfixed, 7: unfixed },
+    matches: causes.snapshotBehindDatabase,
+  },
+  {
     // A purge does not sync the directory. POSIX allows the gap, but a journal such as ext4's prevents it.
     // The member exits with `walpb: crc mismatch`, until the segments before the gap are removed.
     id: 'etcd-purge-gap',

@@ -178,6 +178,19 @@ function proposed(call: string): Sample {
   return sample;
 }
 
+/** n1 starts with its database at 51, and its assertion later fails at `asserted`. */
+function verified(commit: number, asserted = 51, call = 'createMergedSnapshotMessage'): Sample {
+  const sample = new Sample()
+    .log(1, 'restore consistentIndex', { index: 51 })
+    .log(1, 'restarting local member', { 'commit-index': commit })
+    .log(9, 'execute job failed', {
+      panic: `consistent_index(${asserted}) isn't equal to snapshot index (48)`,
+    })
+    .panic('execute job failed, at etcdserver.verifySnapshotIndex.func1');
+  sample.leader.panicStack = [call];
+  return sample;
+}
+
 function orphaned(recorded: number, purged: number, ...left: number[]): Sample {
   const name = (index: number): string => `02-0${index}.snap`;
   const sample = new Sample().log(2, 'purged', { path: `/member/snap/${name(purged)}` });
@@ -353,6 +366,14 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a member that has started': () =>
         proposed('v3compactor.(*Periodic).Run').log(1, 'ready to serve client requests'),
       'another proposal': () => proposed('v3rpc.(*kvServer).Put'),
+    },
+  ],
+  'etcd-early-snapshot': [
+    () => verified(48),
+    {
+      'a database that was not ahead at the start': () => verified(51),
+      'a database that has changed since': () => verified(48, 60),
+      'a received snapshot': () => verified(48, 51, 'applySnapshot'),
     },
   ],
   'etcd-slow-revoke': [
