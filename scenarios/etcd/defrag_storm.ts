@@ -1,6 +1,6 @@
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -24,9 +24,23 @@ const defragmenter: Workload = function* (client): Script {
   const { etcd, random } = client;
   for (;;) {
     yield* client.sleep(random.between(10, 150));
-    yield* etcd.defragment(nodeId(1 + random.below(client.members)), { timeoutMs: 300 });
+    const member = nodeId(1 + random.below(client.members));
+    const done = yield* etcd.defragment(member, { timeoutMs: 300 });
+    if (done.status !== 'ok' || random.chance(1, 3)) continue;
+    yield* etcd.setEndpoints([member]);
+    yield* useNewFile(client);
+    yield* etcd.setEndpoints(Array.from({ length: client.members }, (_, at) => at + 1));
   }
 };
+
+/** A rebuilt backend has empty buffers. Sends it a write without a key, and a watch that must catch up. */
+function* useNewFile({ etcd }: WorkloadClient): Script {
+  const granted = yield* etcd.leaseGrant(5);
+  if (granted.status !== 'ok') return;
+  const watch = yield* etcd.watch({ ...etcdTrafficRange, start_revision: granted.response.header.revision });
+  yield* watch.next(110);
+  yield* watch.cancel();
+}
 
 /**
  * Sends txns that write a key and read a past revision. If that revision is compacted, the txn must have no

@@ -90,7 +90,7 @@ export const rows: Row[] = [
     affected: 'v3.6.18',
     fixed: 'v3.6.18',
     scenario: 'defrag-storm',
-    isTargeted: false,
+    isTargeted: true,
     properties: ['watch/unique'],
     subject: 'duplicateEvent',
     revert: {
