@@ -182,7 +182,8 @@ export const rows: Row[] = [
     fixed: 'v3.6.5',
     scenario: 'snapshot-storm',
     isTargeted: true,
-    properties: [...diverged, 'etcd/no-panic'],
+    // The old database replaces the new one. A later panic would prove nothing: v3.6.5 has it too.
+    properties: [...diverged, 'etcd/consistent-index'],
   },
   {
     name: '20418',
