@@ -298,7 +298,7 @@ const groups = [
   },
   {
     name: 'history_checkers',
-    test: /\/sim\/(?:files\/history_file|trace\/summary\/headline|world\/(?:host_memory|progress_hook)|.*\/robustness)\.ts/,
+    test: /\/sim\/(?:files\/history_file|trace\/summary\/headline|services\/profiles|world\/(?:host_memory|progress_hook)|.*\/robustness)\.ts/,
     priority: 1.6,
   },
   {
