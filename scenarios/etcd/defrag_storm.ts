@@ -19,7 +19,7 @@ const sites = [
   'beforeSyncMetaPage',
 ] as const;
 
-/** Keeps defragmenting random members. */
+/** Keeps defragmenting random members, and often uses one at once afterwards. */
 const defragmenter: Workload = function* (client): Script {
   const { etcd, random } = client;
   for (;;) {
@@ -28,16 +28,17 @@ const defragmenter: Workload = function* (client): Script {
     const done = yield* etcd.defragment(member, { timeoutMs: 300 });
     if (done.status !== 'ok' || random.chance(1, 3)) continue;
     yield* etcd.setEndpoints([member]);
-    yield* useNewFile(client);
+    yield* grantAndWatch(client);
     yield* etcd.setEndpoints(Array.from({ length: client.members }, (_, at) => at + 1));
   }
 };
 
-/** A rebuilt backend has empty buffers. Sends it a write without a key, and a watch that must catch up. */
-function* useNewFile({ etcd }: WorkloadClient): Script {
+/** Sends a write without a key, and a watch that must catch up. A rebuilt backend's buffers are empty. */
+function* grantAndWatch({ etcd }: WorkloadClient): Script {
   const granted = yield* etcd.leaseGrant(5);
   if (granted.status !== 'ok') return;
   const watch = yield* etcd.watch({ ...etcdTrafficRange, start_revision: granted.response.header.revision });
+  // A member serves the watches that are behind every 100 ms.
   yield* watch.next(110);
   yield* watch.cancel();
 }

@@ -8,7 +8,7 @@ export interface LogFields {
   readonly [name: string]: unknown;
 }
 
-/** The messages of etcd's log that are kept. They are the same from 3.5.0 to 3.7. */
+/** The messages of etcd's log that are kept. They are the same from 3.5.0 to 3.7. `failedJob` is from 3.6. */
 const messages = {
   sendsSnapshot: ['sending database snapshot'],
   sentSnapshot: ['sent database snapshot', 'failed to send database snapshot'],

@@ -73,6 +73,7 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.compactionBeforeStart,
   },
   {
+    // Reported as etcd#20426.
     id: 'etcd-early-snapshot',
     title: 'With its assertions on, a leader panics if it sends a snapshot soon after its own crash',
     releases: { 6: unfixed, 7: unfixed },
