@@ -12,7 +12,7 @@ export async function commandPages() {
   return {
     commands: [
       '# Commands',
-      'Run a command as `npx detcd COMMAND`. With `--help`, it prints its part of this page. `detcd etcd serve` and `detcd etcd ctl` have [a page of their own](etcd-commands.md).',
+      'Run a command as `npx detcd COMMAND`. With `--help`, it prints its part of this page. Besides its own exit codes, it has 4 for an error of detcd. `detcd etcd serve` and `detcd etcd ctl` have [a page of their own](etcd-commands.md).',
       ...[...helps].map(([name, help]) => section(name.split(' ').length > 2 ? '###' : '##', name, help)),
     ].join('\n\n'),
     'etcd-commands': [
