@@ -135,6 +135,8 @@ function comparable({ bytes, read }: GeneratedRequest): Uint8Array | null {
   if (crashesEtcd34(read) || memberSpecificKinds.has(read.kind)) return null;
   const refused = validateRequest(read);
   if (refused === errors.invalidAuthManagement || refused === errors.passwordTooLong) return null;
+  // etcd 3.6 rejects an unknown sort order, which 3.4 ignores.
+  if (refused === errors.invalidSortOption) return null;
   if (growthBytes(read) > 0 && !isBlockedByNoSpace(read)) return null;
   if (read.kind === 'alarm' && read.alarm.action === 'ACTIVATE' && (read.alarm.alarm ?? 'NONE') === 'NONE')
     return null;
