@@ -1,6 +1,7 @@
 /** The gRPC connection to one member: endpoint parsing, TLS settings, calls and streams. */
 import { readFileSync } from 'node:fs';
-import { type ConnectionOptions, createSecureContext } from 'node:tls';
+import { isIP } from 'node:net';
+import { checkServerIdentity, type ConnectionOptions, createSecureContext } from 'node:tls';
 import {
   type ChannelCredentials,
   Client as GrpcClient,
@@ -78,7 +79,7 @@ export function clientTlsOf(tls: TlsChoice): ConnectionOptions {
 }
 
 /** Chooses between TLS and plaintext by the endpoint's scheme. Without a scheme, the TLS flags decide. */
-export function credentialsFor({ isSecure }: Endpoint, tls: TlsChoice): ChannelCredentials {
+export function credentialsFor({ isSecure, target }: Endpoint, tls: TlsChoice): ChannelCredentials {
   const { caFile, certFile, keyFile, skipsVerification, insecureTransport } = tls;
   const files = { ca: read(caFile), cert: read(certFile), key: read(keyFile) };
   if ((files.cert === null) !== (files.key === null))
@@ -86,7 +87,23 @@ export function credentialsFor({ isSecure }: Endpoint, tls: TlsChoice): ChannelC
   const isWanted = caFile !== '' || certFile !== '' || !insecureTransport;
   if (!(isSecure ?? isWanted)) return credentials.createInsecure();
   checkFiles(tls, files);
-  return credentials.createSsl(files.ca, files.key, files.cert, { rejectUnauthorized: !skipsVerification });
+  const address = ipAddressOf(target);
+  return credentials.createSsl(files.ca, files.key, files.cert, {
+    rejectUnauthorized: !skipsVerification,
+    checkServerIdentity: (name, certificate) => checkServerIdentity(address ?? name, certificate),
+  });
+}
+
+/**
+ * The TLS server name for an IP address. grpc-js always sends a name, and Node rejects an address as one. The
+ * certificate is still checked against the address.
+ */
+const noServerName = 'invalid';
+
+/** Returns the host of a gRPC target, if that is an IP address. */
+function ipAddressOf(target: string): string | undefined {
+  const host = URL.parse(target.replace(/^dns:/, 'https://'))?.hostname.replaceAll(/[[\]]/g, '') ?? '';
+  return isIP(host) === 0 ? undefined : host;
 }
 
 function read(path: string): Buffer | null {
@@ -142,14 +159,9 @@ const reconnectMsMax = 1000;
  */
 const keepaliveMsMin = 10_000;
 
-/**
- * Turns off grpc-js's own logging and Node's deprecation warnings. `detcd etcd ctl` calls this unless --debug
- * is given.
- */
+/** Turns off grpc-js's own logging. `detcd etcd ctl` calls this unless --debug is given. */
 export function silenceGrpc(): void {
   setLogVerbosity(logVerbosity.NONE);
-  // grpc-js sets the TLS server name even for an IP address, which makes Node print a deprecation warning.
-  process.noDeprecation = true;
 }
 
 /** The connection to one member. */
@@ -169,6 +181,7 @@ export class Channel {
       'grpc.max_reconnect_backoff_ms': reconnectMsMax,
       'grpc.use_local_subchannel_pool': 1,
       'grpc.enable_retries': 0,
+      ...(ipAddressOf(options.target) !== undefined && { 'grpc.ssl_target_name_override': noServerName }),
     });
   }
 
