@@ -24,11 +24,18 @@ const load = (path: string) => import(pathToFileURL(path).href);
 let lastRun: Library.Run;
 let lastUsage: NodeJS.CpuUsage | undefined;
 
+/** The library keeps a run without faults for each scenario object, so a new copy would repeat that run. */
+const reducedScenarios = new Map<Library.Scenario, Library.Scenario>();
+
+/** A process gets the same `strategies` in all of its requests. */
 function leaveOut(scenario: Library.Scenario, strategies?: readonly string[]): Library.Scenario {
   const { nemesis } = scenario;
   if (strategies === undefined || typeof nemesis === 'function') return scenario;
   const selection = [...(nemesis?.strategies ?? []), ...strategies.map((name) => `!${name}`)];
-  return { ...scenario, nemesis: { ...nemesis, strategies: selection } };
+  return reducedScenarios.getOrInsert(scenario, {
+    ...scenario,
+    nemesis: { ...nemesis, strategies: selection },
+  });
 }
 
 async function shrinkLastRun(library: typeof Library, twinFile: string | undefined): Promise<ShrunkFailure> {
