@@ -13,8 +13,8 @@ it("checks a member's certificate against the host of the endpoint", { tags: 'sl
   await makeCertificates(root, ['server']);
   const args = [`--cert-file=${join(root, 'server.pem')}`, `--key-file=${join(root, 'server.key')}`];
   await withDetcd({ scheme: 'https', args }, async ({ port }) => {
-    const put = async (host, flag) =>
-      (await runInProcess([`--endpoints=https://${host}:${port}`, ...flag, 'put', 'a', '1'])).status;
+    const put = async (host: string, flags: string[]) =>
+      (await runInProcess([`--endpoints=https://${host}:${port}`, ...flags, 'put', 'a', '1'])).status;
     const trusting = `--cacert=${join(root, 'ca.pem')}`;
     expect(await put('127.0.0.1', [trusting])).toBe(0);
     // These reach the same socket, but the certificate names neither.
