@@ -98,7 +98,7 @@ export function credentialsFor({ isSecure, target }: Endpoint, tls: TlsChoice): 
  * The TLS server name for an IP address. grpc-js always sends a name, and Node rejects an address as one. The
  * certificate is still checked against the address.
  */
-const noServerName = 'invalid';
+const placeholderName = 'invalid';
 
 /** Returns the host of a gRPC target, if that is an IP address. */
 function ipAddressOf(target: string): string | undefined {
@@ -181,7 +181,7 @@ export class Channel {
       'grpc.max_reconnect_backoff_ms': reconnectMsMax,
       'grpc.use_local_subchannel_pool': 1,
       'grpc.enable_retries': 0,
-      ...(ipAddressOf(options.target) !== undefined && { 'grpc.ssl_target_name_override': noServerName }),
+      ...(ipAddressOf(options.target) !== undefined && { 'grpc.ssl_target_name_override': placeholderName }),
     });
   }
 
