@@ -169,6 +169,9 @@ export interface NemesisHost extends Pick<
   apply(action: AnyAction, origin: FaultOrigin): boolean;
 }
 
+/** @internal */
+export const defaultRestartMs = 10_000;
+
 /** How often a script polls for the current leader. */
 const leaderPollMs = 20;
 
@@ -387,7 +390,7 @@ export class Nemesis implements VerbHost {
   }
 
   private restartMsOf(member: MachineRef): number {
-    return this.groupOf(member)?.restartMs ?? 10_000;
+    return this.groupOf(member)?.restartMs ?? defaultRestartMs;
   }
 
   // --- Querying the state of the cluster
@@ -686,7 +689,7 @@ export class Nemesis implements VerbHost {
 
   /**
    * Waits until the member's commit index reaches the highest commit index that any member has now. Returns
-   * false after `timeoutMs` (default 10,000).
+   * false after `timeoutMs` (default 10,000). It does not wait for a service that reports no such index.
    */
   *untilCaughtUp(member: MachineRef, timeoutMs = 10_000): Script<boolean> {
     checkArguments('untilCaughtUp', { timeoutMs }, { timeoutMs: aTimeout });
@@ -847,7 +850,8 @@ export class Nemesis implements VerbHost {
 
   /**
    * Restarts the members one by one in random order, by default gracefully and at once. After each restart,
-   * waits until that member has caught up and is healthy. It goes on after a timeout.
+   * waits until that member is running and meets its `ready` condition, or in etcd, until it has caught up and
+   * is healthy. It goes on after a timeout.
    */
   *rollingRestart(how: 'graceful' | 'crash' = 'graceful', downMs = 0): Script {
     checkArguments(

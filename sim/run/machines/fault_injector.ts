@@ -32,7 +32,13 @@ import {
   type ScheduledFault,
   type FaultAction,
 } from '../../faults/schedule.ts';
-import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../../faults/nemesis.ts';
+import {
+  defaultRestartMs,
+  type GroupView,
+  Nemesis,
+  type NemesisHost,
+  type RandomFault,
+} from '../../faults/nemesis.ts';
 import { FaultRegistry, type FaultSource } from '../../faults/registry.ts';
 import { StrategyScheduler } from '../../faults/strategy.ts';
 import { type FaultTrigger, selectorOfTrigger, triggerAt } from '../../faults/trigger.ts';
@@ -40,6 +46,7 @@ import { FaultReach } from './fault_reach.ts';
 import { VirtualMachine } from './machine.ts';
 import type { NodeStatus } from './status.ts';
 import { ProcessMachine } from './process_machine.ts';
+import { type GatedProcess, limitMsOf } from './readiness.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 
@@ -475,6 +482,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       members.includes(number) || this.machine(number).incarnation > 0;
     const believesItLeads = (number: number): boolean => statusOf(number)?.role === 'leader';
     const epochOf = (number: number): number => statusOf(number)?.epoch ?? 0;
+    const gatedOf = (number: number): GatedProcess[] => {
+      const machine = this.machine(number);
+      return machine instanceof ProcessMachine ? machine.gatedProcesses : [];
+    };
     return {
       get members() {
         return machines.filter(isMember);
@@ -488,6 +499,12 @@ export class FaultInjector implements FaultWorld, NemesisHost {
           .sort((a, b) => epochOf(b) - epochOf(a) || a - b)[0] ?? 0,
       believesItLeads,
       isLearner: (number) => statusOf(number)?.role === 'learner',
+      isHealthy: (number) =>
+        !this.machine(number).booting &&
+        gatedOf(number).every(({ isFinished, readiness }) => isFinished || readiness?.holds === true),
+      get restartMs() {
+        return Math.max(defaultRestartMs, limitMsOf(machines.flatMap(gatedOf)));
+      },
     };
   }
 

@@ -212,3 +212,9 @@ export interface GatedProcess {
   /** Whether it has exited and will not be restarted. */
   readonly isFinished: boolean;
 }
+
+const defaultWithinMs = 120_000;
+
+/** Returns the longest time that any of the processes may take to become ready. */
+export const limitMsOf = (processes: readonly GatedProcess[]): number =>
+  processes.reduce((most, { condition }) => Math.max(most, condition.withinMs ?? defaultWithinMs), 0);

@@ -14,19 +14,14 @@ import { ProcessMachine } from '../machines/process_machine.ts';
 import type { GatedProcess, ReadyCondition } from '../machines/readiness.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { RecoveryGoals } from '../recovery/goals.ts';
-import { readiness as readyProperty } from '../machines/readiness.ts';
+import { limitMsOf, readiness as readyProperty } from '../machines/readiness.ts';
 import { about } from '../../trace/subject.ts';
 import { logLineDetail } from '../../trace/violation.ts';
 
-const defaultWithinMs = 120_000;
 /** Without a fault, further starts would fail in the same way, and each costs real time. */
 const failedStartsMax = 5;
 const linesShown = 5;
 const noMachine = 0;
-
-/** Returns the longest time that any of the processes may take to become ready. */
-const limitMsOf = (processes: readonly GatedProcess[]): number =>
-  processes.reduce((most, { condition }) => Math.max(most, condition.withinMs ?? defaultWithinMs), 0);
 
 /** Whether a process has ended for good, or has exited in so many starts that another would not help. */
 function cannotStart({ isFinished, startCount, readiness: start }: GatedProcess): boolean {

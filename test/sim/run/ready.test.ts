@@ -119,6 +119,41 @@ describe('the boot phase', () => {
   });
 });
 
+describe('a rolling restart', { tags: 'slow' }, () => {
+  it.each<['graceful' | 'crash', ReadyCondition, number]>([
+    ['graceful', { port: 3000 }, 1000],
+    ['crash', { url: 'http://localhost:3000/' }, 1000],
+    ['graceful', { log: 'serving' }, 30_000],
+  ])('(%s) stops the next replica only once the last meets %o', (how, ready, bootMs) => {
+    let endMs = 0;
+    const { info, violations } = simulated(files, (program) => ({
+      machines: { api: program('api.mjs', { ready, count: 3, env: { DELAY: String(bootMs) } }) },
+      durationMs: 4 * (bootMs + 1000),
+      *nemesis(nemesis) {
+        yield* nemesis.rollingRestart(how);
+        endMs = nemesis.nowNs / 1e6;
+      },
+    }));
+    expect(violations).toEqual([]);
+    const stops = info.faultSchedule.filter(({ kind }) => kind !== 'restart').map(({ atNs }) => atNs / 1e6);
+    const waits = stops.map((atMs, index) => (stops[index + 1] ?? endMs) - atMs);
+    expect(waits).toHaveLength(3);
+    expect(Math.min(...waits)).toBeGreaterThan(bootMs);
+    expect(Math.max(...waits)).toBeLessThan(bootMs + 1000);
+  });
+
+  it('does not hide a replica that never becomes ready again', () => {
+    const ready = { port: 3000, withinMs: 1000 };
+    const { info, violations } = simulated(files, (program) => ({
+      machines: { api: program('api.mjs', { ready, count: 2, env: { ONCE: '1' } }) },
+      durationMs: 25_000,
+      nemesis: (nemesis) => nemesis.rollingRestart(),
+    }));
+    expect(info.faultSchedule.filter(({ kind }) => kind === 'restart')).toHaveLength(2);
+    expect(violations).toContainEqual(expect.objectContaining({ messageId: 'ready/not-again' }));
+  });
+});
+
 describe('after the faults', () => {
   it.each<ReadyCondition>([{ port: 3000 }, { url: 'http://localhost:3000/' }, { log: 'serving' }])(
     'a restarted process must meet %o again',
