@@ -63,8 +63,8 @@ export interface SimTestOptions extends RunOverrides {
    * The number of single faults to try before the seeds, each alone in a short run. Infinity tries every
    * fault at every I/O boundary of the first seed's run without faults. Unless it is 0, each program is
    * also restarted gracefully in a run of its own. The default is 12, but at most `seeds`, of which the
-   * restarts replace up to half. It is 2 if `failover` is `true` for every group, and 0 if the nemesis
-   * is a script or lists its strategies.
+   * restarts replace up to half. It is 0 if the nemesis is a script or lists its strategies. It is 2 if
+   * `failover` is `true` for every group, because such a system's bugs mostly need several faults.
    */
   readonly singleFaults?: number;
   /**
