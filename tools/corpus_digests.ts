@@ -3,6 +3,10 @@
 import { allScenarios } from '../scenarios/catalogue.ts';
 import { runScenario } from '../sim/run/run.ts';
 
+// The engine stands for a browser's, which has no modules of Node. Bun walks its whole heap for each reading
+// of `node:v8`'s statistics, so the memory gauge would take most of the time.
+Reflect.set(process, 'getBuiltinModule', undefined);
+
 const short = ({ machines }: { machines: object }) => ({
   members: 3,
   clients: 3,
