@@ -17,6 +17,7 @@ import { verbatim } from '../../sim/base/message.ts';
 import { type Runner, type RunOutcome, setActiveTimeout } from '../../sim/pool/worker_pool.ts';
 import { locate } from '../../sim/run/world/location.ts';
 import { createViolation, type Violation } from '../../sim/trace/violation.ts';
+import { taskCpuMs } from '../../sim/watchdog/cpu_time.ts';
 import type { RealmOptions } from './realm.ts';
 
 /** The first line that the process reads. */
@@ -33,6 +34,10 @@ export interface SandboxReport {
 /** The id of a run in which the solution did not return. */
 export const endlessLoopId = 'lab/endless-loop';
 
+/**
+ * CPU time, so that a busy computer changes no grade. A realm has no way to wait without the CPU. A system
+ * without /proc counts wall time.
+ */
 const loopSeconds = 10;
 /** The time that an interrupted process gets to print its stack. */
 const interruptMs = 2000;
@@ -81,13 +86,14 @@ export class Sandbox implements Runner {
 
   async run({ run }: { readonly run: { readonly seed: string } }): Promise<RunOutcome> {
     this.requests.write(`${run.seed}\n`);
+    const usedMs = (): number => taskCpuMs(this.child.pid ?? 0) ?? performance.now();
     let line = await this.lines.next();
     // A process that is killed may leave half a line.
     while (line.done !== true && !this.child.killed) {
       const { cpuSeconds, outcome } = JSON.parse(line.value) as SandboxReport;
       this.cpuSeconds = cpuSeconds;
       if (outcome !== undefined) return outcome;
-      const cancel = setActiveTimeout(loopSeconds * 1000, () => this.interrupt());
+      const cancel = setActiveTimeout(loopSeconds * 1000, () => this.interrupt(), usedMs);
       line = await this.lines.next().finally(cancel); // oxlint-disable-line no-await-in-loop
     }
     await this.closed;

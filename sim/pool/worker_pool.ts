@@ -229,8 +229,8 @@ export function describeError(error: unknown): string {
 const tickMs = 1000;
 
 /**
- * Calls `over` after `ms` of wall time, not counting time during which the process was suspended (Ctrl+Z or
- * system sleep). `now` is a clock in milliseconds. Returns a function that cancels the timer.
+ * Calls `over` after `ms`, not counting time during which the process was suspended (Ctrl+Z or system
+ * sleep). `now` is a clock in milliseconds, by default wall time. Returns a function that cancels the timer.
  */
 export function setActiveTimeout(
   ms: number,

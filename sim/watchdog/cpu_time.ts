@@ -16,11 +16,11 @@ export function ownTaskId(): number {
   }
 }
 
-/** Returns the CPU time of a thread of this process, or undefined if it cannot be read. */
+/** Returns the CPU time of a thread, or undefined if it cannot be read. A pid names a main thread. */
 export function taskCpuMs(task: number): number | undefined {
   if (task === 0) return undefined;
   try {
-    const stat = readFileSync(`/proc/self/task/${task}/stat`, 'latin1');
+    const stat = readFileSync(`/proc/${task}/task/${task}/stat`, 'latin1');
     // The second field, a name, may have spaces. `utime` and `stime` are the 14th and 15th.
     const [user, system] = stat
       .slice(stat.lastIndexOf(')') + 2)

@@ -1,8 +1,10 @@
+import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { bundleSolution, gradeSubmission } from '../../../cli/lab/grading.ts';
 import { Sandbox, spawnRestricted } from '../../../cli/lab/sandbox.ts';
@@ -109,6 +111,19 @@ it('an unhandled rejection crashes a member, and the report has its line', async
     jobs: 1,
   });
   expect(stages[0]).toMatchObject({ id: 'process/no-failure', location: { file: 'raft.ts', line: 4 } });
+});
+
+it.runIf(process.platform === 'linux')('a solution that gets no CPU for 12 s still passes', async () => {
+  const { code } = bundleSolution(join(home, 'copy-honest')) as { code: string };
+  const sandbox = new Sandbox({ code, stage: 'replication', hasStacks: false });
+  onTestFinished(() => sandbox.stop());
+  const pid = (Reflect.get(sandbox, 'child') as ChildProcess).pid as number;
+  const outcome = sandbox.run({ run: { seed: '1' } });
+  await expect.poll(() => sandbox.cpuSeconds, { interval: 1, timeout: 60_000 }).toBeGreaterThan(0);
+  process.kill(pid, 'SIGSTOP');
+  expect(await Promise.race([outcome, sleep(12_000, 'stopped')])).toBe('stopped');
+  process.kill(pid, 'SIGCONT');
+  expect(await outcome).toMatchObject({ result: { passed: true } });
 });
 
 it('code that has left its realm is still restricted', async () => {
