@@ -112,7 +112,7 @@ async function begin(line: string, folder: string, until: RegExp): Promise<void>
 }
 
 /** The lines that a command prints only if it is slow, or has to build something first. */
-const progressLine = /^(?:RUNS|building|explain replay|shrink (?:attempt|N fault)) /;
+const progressLine = /^(?:RUNS|building|detcd: still|explain replay|shrink (?:attempt|N fault)) /;
 
 export const isProgress = (line: string): boolean => progressLine.test(masked(line));
 

@@ -18,6 +18,8 @@ Object.assign(process.env, {
   DETCD_CACHE_DIR: join(home(), 'cache'),
   XDG_CACHE_HOME: join(home(), 'cache'),
   XDG_DATA_HOME: join(home(), 'data'),
+  // pnpm does not read npm's variables.
+  pnpm_config_registry: registry,
   YARN_GLOBAL_FOLDER: join(home(), 'yarn'),
   YARN_NPM_REGISTRY_SERVER: registry,
   YARN_UNSAFE_HTTP_WHITELIST: '127.0.0.1',
@@ -74,6 +76,7 @@ describe.concurrent('a tutorial can be followed', () => {
     write(folder, { '.yarnrc.yml': `${setting}\n` });
     return follow(first, folder, (line) =>
       line
+        .replace(/^npm install.* vitest\b/, '$& vite')
         .replace(/^npm install/, `${programOf('yarn')} add`)
         .replace('--save-dev', '--dev')
         .replace(/^npx/, programOf('yarn')),
