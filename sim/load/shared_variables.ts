@@ -66,6 +66,8 @@ const rootOf = (node: Node): Node => ('object' in node && node.object ? rootOf(n
 /** An import is no such variable, because the bundle leaves a package to Node, which loads it once. */
 function isModuleVariable(name: string, bundle: string): boolean {
   const tree = new SyntaxTree('bundle.js', bundle);
-  const id = tree.nodes[0] && tree.declarationOf(name, tree.nodes[0]);
+  // The code of all modules is the body of the bundle's first function.
+  const body = tree.nodes.find((node) => node.type === 'FunctionDeclaration')?.body;
+  const id = body && tree.declarationOf(name, body);
   return id !== undefined && tree.ancestorsOf(id).some(({ type }) => type === 'VariableDeclaration');
 }

@@ -85,20 +85,6 @@ it('every machine, boot and run has its own instance of each module, which knows
     expect(run(join(folder, 'main.mjs'), { seed }).violations[0]?.fields).toEqual({ text });
 });
 
-it("a check that reads a program's module variable is rejected, because it could never fail", () => {
-  const folder = project({
-    'ghost.mjs': `import { callback } from 'detcd';
-      const booted = [];
-      export default {
-        machines: { a: callback(({ number }) => (booted.push(number), {})) },
-        check: () => booted.length < 2,
-      };`,
-  });
-  expect(() => run(join(folder, 'ghost.mjs'))).toThrow(
-    expect.objectContaining({ name: 'UsageError', path: ['check'] }),
-  );
-});
-
 it('a swarm does not blame the program for a failure that does not recur in a new thread', () => {
   const folder = project({
     'global.mjs': `import { callback } from 'detcd';

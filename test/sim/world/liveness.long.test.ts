@@ -194,11 +194,12 @@ describe('the recovery phase', () => {
     },
   };
 
-  /** Expects a run to pass, with a recovery phase that no fixed timeout would have allowed. */
-  function expectSlowRecovery(scenario: EtcdScenario, seed = '1'): void {
-    const { verdict, summary } = runScenario({ scenario, seed }).info;
-    expect(verdict.violations).toEqual([]);
-    expect(summary.virtualNs / 1e6 - scenario.durationMs).toBeGreaterThan(
+  /** Expects the seeds to pass, and one to have a recovery phase that no fixed timeout would have allowed. */
+  function expectSlowRecovery(scenario: EtcdScenario, ...seeds: string[]): void {
+    const runs = (seeds.length > 0 ? seeds : ['1']).map((seed) => runScenario({ scenario, seed }).info);
+    expect(runs.flatMap(({ verdict }) => verdict.violations)).toEqual([]);
+    const longestMs = Math.max(...runs.map(({ summary }) => summary.virtualNs / 1e6));
+    expect(longestMs - scenario.durationMs).toBeGreaterThan(
       timingOf({}, { ...defaultLinks, ...scenario.links }).progressMs,
     );
   }
@@ -233,7 +234,8 @@ describe('the recovery phase', () => {
           for (const member of [1, 2, 3]) nemesis.crash(member);
         },
       };
-      expectSlowRecovery(scenario);
+      // The backlog survives only if its member is elected again.
+      expectSlowRecovery(scenario, ...'12345678');
     });
 
     it('waits for proposals that are still on their way to the leader', () => {
