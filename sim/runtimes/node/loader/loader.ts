@@ -101,7 +101,8 @@ export class Loader implements CommonJsHost {
     const { filename, realPath } = source;
     for (const name of [filename, scriptNameOf(source)])
       this.process.scripts.set(name, { filename, realPath, sourceMap: compiled.sourceMap });
-    coverageCollector()?.track(compiled, source);
+    // Stripping types keeps every offset.
+    coverageCollector()?.track(compiled, given);
     trackForBreakpoint(this.process, compiled, source);
     if (this.implementsFetch(filename)) watchGlobals(compiled.globals);
     else reachGlobals(this.process, compiled.globals);

@@ -47,6 +47,12 @@ export async function fill(): Promise<void> {
 }
 `;
 
+/** The same module for Node's own loader, which only strips types. */
+const erasable = typed
+  .replace('enum Mode { Fast, Slow }', 'const Mode = { Fast: 0, Slow: 1 };')
+  .replace('mode: Mode', 'mode: number')
+  .replace('private readonly options', 'options');
+
 /** One program with a module of each kind. Its entry is main.mjs. */
 export const coveredProgram = {
   'main.mjs': `import { fill } from './typed.mts';
@@ -56,7 +62,7 @@ await fill(); // 1
 parse('1'), parse('{'), retry(); // 1
 console.log('done');
 `,
-  'typed.mts': typed,
+  'typed.mts': erasable,
   'live.mjs': `export let n = 0;
 export const down = () => n--;
 export default function (text) {
@@ -92,7 +98,7 @@ module.exports = () => retry((i) => {
 
 /** The TypeScript module as CommonJS, for which SWC adds helper functions. */
 export const coveredCommonTypeScript = {
-  'main.cjs': `require('./typed.cts').fill(); // 1`,
+  'main.cts': `require('./typed.cts').fill(); // 1`,
   'typed.cts': typed,
 };
 
