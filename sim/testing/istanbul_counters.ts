@@ -84,7 +84,9 @@ function byInputMap(
 
 /** A counter belongs to the first code after its increment. Istanbul adds a `return` to a concise arrow. */
 function byIncrements(name: string, { code, map, source }: Translation): Locator {
-  const increment = String.raw`${name}\(\)\.([sfb][\d[\]]+)\+\+[;,]\s*`;
+  // The source map has no entry for a comment.
+  const gap = String.raw`(?:\s|/\*[^]*?\*/|//.*)*`;
+  const increment = String.raw`${name}\(\)\.([sfb][\d[\]]+)\+\+[;,]${gap}`;
   const pattern = new RegExp(`${increment}(?=((?:${increment})*(?:return )?))`, 'g');
   const ends = new Map<string, number>();
   for (const { index, 0: own, 1: counter = '', 2: further = '' } of code.matchAll(pattern))
