@@ -850,8 +850,8 @@ export class Nemesis implements VerbHost {
 
   /**
    * Restarts the members one by one in random order, by default gracefully and at once. After each restart,
-   * waits until that member is running and meets its `ready` condition, or in etcd, until it has caught up and
-   * is healthy. It goes on after a timeout.
+   * waits until that member is running and meets its `ready` condition, or in etcd, until it has caught up
+   * and is healthy. It goes on after a timeout.
    */
   *rollingRestart(how: 'graceful' | 'crash' = 'graceful', downMs = 0): Script {
     checkArguments(
