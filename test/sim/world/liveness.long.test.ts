@@ -235,7 +235,7 @@ describe('the recovery phase', () => {
         },
       };
       // The backlog survives only if its member is elected again.
-      expectSlowRecovery(scenario, ...'12345678');
+      expectSlowRecovery(scenario, '1', '2', '3', '4', '5', '6', '7', '8');
     });
 
     it('waits for proposals that are still on their way to the leader', () => {
