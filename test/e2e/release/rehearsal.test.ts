@@ -67,7 +67,11 @@ describe.concurrent('a tutorial can be followed', () => {
 
   it(`with pnpm: ${first}`, () =>
     follow(first, emptyDirectory('pnpm'), (line) =>
-      line.replace(/^npm install/, `${programOf('pnpm')} add`).replace(/^npx/, `${programOf('pnpm')} exec`),
+      line
+        // etcd3 brings a build script, which pnpm skips and by default reports as an error. detcd has none.
+        .replace(/^npm install etcd3/, '$& --config.strict-dep-builds=false')
+        .replace(/^npm install/, `${programOf('pnpm')} add`)
+        .replace(/^npx/, `${programOf('pnpm')} exec`),
     ));
 
   it(`with Yarn: ${first}`, () => {
