@@ -36,6 +36,11 @@ export interface LeaseState extends Lease {
    */
   checkpointsTaken: number;
   checkpointsSettled: number;
+  /**
+   * Whether the lease was loaded from a backend that stores no checkpoints, and has had none since. Other
+   * members may still hold an earlier one.
+   */
+  isCheckpointUnknown: boolean;
   readonly keys: Set<ByteString>;
 }
 

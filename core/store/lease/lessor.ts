@@ -95,12 +95,14 @@ export class Lessor implements LeaseAttachments {
     this.backend = backend;
     this.leases.clear();
     this.leaseOfKey.clear();
+    const { checkpoints = false, persistCheckpoints = false } = this.options;
     const tx = backend.lock();
     tx.createBucket(Buckets.lease);
     tx.visit(Buckets.lease, emptyByteString, undefined, (_key, value) => {
       const { id, ttl, remainingTtl } = decodeLease(value);
       // The minimum TTL may have been raised since the lease was granted.
-      this.add(id, Math.max(ttl, this.options.minTtl), remainingTtl);
+      const lease = this.add(id, Math.max(ttl, this.options.minTtl), remainingTtl);
+      lease.isCheckpointUnknown = checkpoints && !persistCheckpoints;
       return true;
     });
     backend.unlock();
@@ -114,6 +116,7 @@ export class Lessor implements LeaseAttachments {
       expiryMs: forever,
       checkpointsTaken: 0,
       checkpointsSettled: 0,
+      isCheckpointUnknown: false,
       keys: new Set(),
     };
     this.leases.set(id, lease);
@@ -168,6 +171,7 @@ export class Lessor implements LeaseAttachments {
       const lease = this.leases.get(ID);
       if (lease === undefined) return [];
       lease.remainingTtl = remaining_TTL;
+      lease.isCheckpointUnknown = false;
       if (this.primary) this.scheduleCheckpoint(lease, nowNs);
       return [lease];
     });
@@ -259,9 +263,10 @@ export class Lessor implements LeaseAttachments {
     // Do not renew an expired lease. Its revoke may already be proposed, and would delete the lease right
     // after the renewal succeeded.
     if (isExpired(lease, nowNs)) return { kind: 'expired' };
-    // If the lease has a checkpoint, or one is in flight, it must be cleared through the log first. Otherwise
+    // If any member may have a checkpoint of the lease, it must be cleared through the log first. Otherwise
     // the next leader would use that old remaining TTL and expire the lease early.
-    if (lease.remainingTtl > 0 || lease.checkpointsSettled < lease.checkpointsTaken) {
+    const isInFlight = lease.checkpointsSettled < lease.checkpointsTaken;
+    if (lease.remainingTtl > 0 || isInFlight || lease.isCheckpointUnknown) {
       return { kind: 'checkpoint', pending: { lease, checkpointsTaken: lease.checkpointsTaken } };
     }
     return this.extend(lease, nowNs);

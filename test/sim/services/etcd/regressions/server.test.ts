@@ -28,6 +28,30 @@ testRegressions([
     },
   },
   {
+    condition: 'a leader that has forgotten a checkpoint renews its lease, and another member takes over',
+    etcd: { leaseCheckpoints: true, leaseCheckpointMs: 5000 },
+    reach(run) {
+      const remainingOn = (member: number) => run.state(member).lessor.lookup(7n)?.remainingTtl ?? 0;
+      run.electFirst();
+      run.call(grant(7n, 20));
+      run.until(() => remainingOn(2) > 0 && remainingOn(3) > 0);
+      // A later write moves the backend past the checkpoint, so a restart does not apply it again.
+      run.call(put('k', 'v'));
+      run.sleep(500);
+      run.nemesis.crash(3, 'drop');
+      run.nemesis.restart(3);
+      run.sleep(1000);
+      run.nemesis.sendAdmin('moveLeader', 3, 1);
+      run.until(() => run.state(3).lessor.isPrimary);
+      const disagree = remainingOn(3) === 0 && remainingOn(2) > 0;
+      run.call(keepAlive(7n), 3);
+      run.nemesis.sendAdmin('moveLeader', 2, 3);
+      run.until(() => run.state(2).lessor.isPrimary);
+      run.sleep(1000);
+      return disagree;
+    },
+  },
+  {
     condition: 'the leader changes while a forbidden lease renewal waits for a read index',
     scenario: { clients: 2 },
     reach(run) {
