@@ -169,7 +169,10 @@ export interface NemesisHost extends Pick<
   apply(action: AnyAction, origin: FaultOrigin): boolean;
 }
 
-/** @internal */
+/**
+ * The default of `GroupView.restartMs`.
+ * @internal
+ */
 export const defaultRestartMs = 10_000;
 
 /** How often a script polls for the current leader. */

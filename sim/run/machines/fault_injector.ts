@@ -45,8 +45,8 @@ import { type FaultTrigger, selectorOfTrigger, triggerAt } from '../../faults/tr
 import { FaultReach } from './fault_reach.ts';
 import { VirtualMachine } from './machine.ts';
 import type { NodeStatus } from './status.ts';
-import { ProcessMachine } from './process_machine.ts';
-import { type GatedProcess, limitMsOf } from './readiness.ts';
+import { gatedProcessesOn, ProcessMachine } from './process_machine.ts';
+import { longestBootMs } from './readiness.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 
@@ -482,10 +482,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       members.includes(number) || this.machine(number).incarnation > 0;
     const believesItLeads = (number: number): boolean => statusOf(number)?.role === 'leader';
     const epochOf = (number: number): number => statusOf(number)?.epoch ?? 0;
-    const gatedOf = (number: number): GatedProcess[] => {
-      const machine = this.machine(number);
-      return machine instanceof ProcessMachine ? machine.gatedProcesses : [];
-    };
+    const { world } = this;
     return {
       get members() {
         return machines.filter(isMember);
@@ -501,9 +498,11 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       isLearner: (number) => statusOf(number)?.role === 'learner',
       isHealthy: (number) =>
         !this.machine(number).booting &&
-        gatedOf(number).every(({ isFinished, readiness }) => isFinished || readiness?.holds === true),
+        gatedProcessesOn(world, [number]).every(
+          ({ isFinished, readiness }) => isFinished || readiness?.holds === true,
+        ),
       get restartMs() {
-        return Math.max(defaultRestartMs, limitMsOf(machines.flatMap(gatedOf)));
+        return Math.max(defaultRestartMs, longestBootMs(gatedProcessesOn(world, machines)));
       },
     };
   }

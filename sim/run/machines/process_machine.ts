@@ -490,3 +490,11 @@ class Unit implements ProcessTarget {
     this.startsAfterExit = false;
   }
 }
+
+/** Lists the processes on these machines that have a readiness condition. */
+export function gatedProcessesOn(world: World, machines: readonly number[]): GatedProcess[] {
+  return machines.flatMap((number) => {
+    const machine = world.endpoints[number];
+    return machine instanceof ProcessMachine ? machine.gatedProcesses : [];
+  });
+}

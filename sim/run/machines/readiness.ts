@@ -216,5 +216,5 @@ export interface GatedProcess {
 const defaultWithinMs = 120_000;
 
 /** Returns the longest time that any of the processes may take to become ready. */
-export const limitMsOf = (processes: readonly GatedProcess[]): number =>
+export const longestBootMs = (processes: readonly GatedProcess[]): number =>
   processes.reduce((most, { condition }) => Math.max(most, condition.withinMs ?? defaultWithinMs), 0);

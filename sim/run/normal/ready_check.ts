@@ -10,11 +10,11 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 import { isLoopback } from '../../world/ports.ts';
 import { type Script, until } from '../../world/script.ts';
 import { parseHttpUrl } from '../machines/http_exchange.ts';
-import { ProcessMachine } from '../machines/process_machine.ts';
+import { gatedProcessesOn } from '../machines/process_machine.ts';
 import type { GatedProcess, ReadyCondition } from '../machines/readiness.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { RecoveryGoals } from '../recovery/goals.ts';
-import { limitMsOf, readiness as readyProperty } from '../machines/readiness.ts';
+import { longestBootMs, readiness as readyProperty } from '../machines/readiness.ts';
 import { about } from '../../trace/subject.ts';
 import { logLineDetail } from '../../trace/violation.ts';
 
@@ -42,7 +42,7 @@ export class ReadyCheck {
   constructor(world: World, groups: readonly MachineGroup[]) {
     this.world = world;
     this.groups = groups;
-    this.limitMs = groups.reduce((sum, group) => sum + limitMsOf(this.processesOf([group])), 0);
+    this.limitMs = groups.reduce((sum, group) => sum + longestBootMs(this.processesOf([group])), 0);
     // The verdict lists the property only if some process has a condition.
     if (this.limitMs > 0) world.declare(readyProperty);
     for (const { condition, machine } of this.processesOf(groups)) {
@@ -66,7 +66,7 @@ export class ReadyCheck {
       const left = waiting();
       return left.length === 0 || left.some(cannotStart);
     };
-    yield* until(isDecided, limitMsOf(waiting()));
+    yield* until(isDecided, longestBootMs(waiting()));
     // A process that cannot start ends the wait early, so the others have not had their full time.
     const failed = waiting().some(cannotStart) ? waiting().filter(cannotStart) : waiting();
     if (failed.length > 0) this.hasFailed = true;
@@ -113,12 +113,7 @@ export class ReadyCheck {
 
   /** Lists the processes of these groups that have a readiness condition. */
   private processesOf(groups: readonly MachineGroup[]): GatedProcess[] {
-    return groups.flatMap(({ members }) =>
-      members.flatMap((number) => {
-        const machine = this.world.endpoints[number];
-        return machine instanceof ProcessMachine ? machine.gatedProcesses : [];
-      }),
-    );
+    return groups.flatMap(({ members }) => gatedProcessesOn(this.world, members));
   }
 
   /** Returns the message fields that name a process and its condition. */
