@@ -623,22 +623,17 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       at === null
         ? null
         : requiredRejection(at, request, token !== emptyByteString && token !== simulatorToken);
+    // The member does nothing with a request until it has applied the entry that issued the auth token.
+    const knowsToken = at !== null && at.state.auth.awaitedIndex(token) <= at.member.appliedIndex;
     this.probe?.onRequest(envelope);
     this.handle(Input.request, cause, id, envelope);
     const isOpen = this.openRequests.has(id);
-    // Remember a put that is waiting for a leader. Skip requests with an auth token, which may instead be
-    // waiting for the member to apply the entry that issued the token.
-    if (
-      request.kind === 'put' &&
-      isOpen &&
-      token === emptyByteString &&
-      at?.member.leader === 0 &&
-      !at.state.auth.enabled
-    )
-      this.unproposed = id;
+    const isAccepted = isOpen && knowsToken && !at.state.auth.enabled;
+    // Remember a put that is waiting for a leader.
+    if (request.kind === 'put' && isAccepted && at.member.leader === 0) this.unproposed = id;
     if (due !== null && (isOpen || this.succeeded === id))
       invariants.responses.onWronglyAccepted(this.number, request.kind, due);
-    if (request.kind === 'move_leader' && isOpen && at?.state.auth.enabled === false) {
+    if (request.kind === 'move_leader' && isAccepted) {
       const { ids } = at.state;
       invariants.ordering.onTransfer(
         this.number,

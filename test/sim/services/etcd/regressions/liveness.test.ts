@@ -4,7 +4,7 @@ import { nodeId } from '../../../../../core/base/ids.ts';
 import { leaseCheckIntervalMs, nsPerMs } from '../../../../../core/limits.ts';
 import { makeV2Request } from '../../../../../core/store/v2/request.ts';
 import { defaultDiskLatency } from '../../../../../sim/world/disk/faults.ts';
-import { disarm, grant, put, text } from '../../../../core/server/requests.ts';
+import { disarm, grant, moveLeader, put, text } from '../../../../core/server/requests.ts';
 import { type DirectedRun, testRegressions } from './directed_run.ts';
 
 const lease = 7n;
@@ -40,6 +40,17 @@ function watchSilenceMs({ cluster, nowMs }: DirectedRun): number {
 }
 
 testRegressions([
+  {
+    condition: 'a request to move the leader waits for its token on a member that has not yet enabled auth',
+    reach(run) {
+      run.electFirst();
+      run.nemesis.partitionOneWay([1], [3], ['MsgApp']);
+      run.enableAuth();
+      run.start(({ etcd }) => etcd.call(moveLeader(2), { endpoint: nodeId(3) }));
+      run.sleep(100);
+      return run.process(3).openRequests.size === 1 && !run.state(3).auth.enabled;
+    },
+  },
   {
     condition: 'an auth change overtakes the leader’s revoke of a lease',
     etcd: { members: 1 },
