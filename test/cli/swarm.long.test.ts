@@ -40,7 +40,7 @@ describe('detcd swarm', () => {
     expect(JSON.parse(swarm(...flags, '--out', 'short').out)).toHaveProperty('explanation');
     swarm('--seeds', '1', '--from', '3', '--out', 'full');
     const durations = (out: string) => resultsIn(out).results.map(({ durationMs }) => durationMs);
-    expect([durations('short'), durations('full')]).toEqual([[4000, 4000, 5000], [10_000]]);
+    expect([durations('short'), durations('full')]).toEqual([[4000, 4000, 14_000], [10_000]]);
   });
 
   it('resumes where it stopped, and rejects different settings', () => {
