@@ -37,8 +37,8 @@ function refusals(id: string, real: Module): Module {
     .map(([name]) => name);
   const refuse = (name: string): Callable => {
     const check = (): void => {
-      // A module's top level may read a real file, as it did when the scenario was loaded.
-      if (isLoading && id === 'fs' && name.endsWith('Sync')) return;
+      // A module's top level may wait for a real file or command, as it did when the scenario was loaded.
+      if (isLoading && (id === 'fs' || id === 'child_process') && name.endsWith('Sync')) return;
       const refusal = currentLoop()?.refuse(`${name} of node:${id}`);
       if (refusal !== undefined) throw refusal;
     };

@@ -22,6 +22,7 @@ const globalsOfNode = execFileSync(process.execPath, ['--input-type=module'], {
 
 const main = `import { callback, openRecordLog } from 'detcd';
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { execSync } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import fs, { readFileSync } from 'node:fs';
@@ -36,6 +37,7 @@ import { unbundlable } from 'unbundlable';
 
 const fixture = readFileSync(new URL('package.json', import.meta.url), 'utf8');
 fs.close(fs.openSync(new URL('package.json', import.meta.url)), () => {});
+execSync('exit 0');
 const stored = (globalThis[Symbol.for('stored')] ??= []);
 const programs = {
   async boot({ log, sleep, disk, nowMs }) {
@@ -133,6 +135,10 @@ const programs = {
     try { await fs.promises.writeFile(new URL('written', import.meta.url), ''); } catch {} // files
     return {};
   },
+  command() {
+    execSync('exit 0'); // command
+    return {};
+  },
   async subtle() {
     await crypto.subtle.digest('SHA-256', new Uint8Array(1)).catch(() => {}); // subtle
     return {};
@@ -211,6 +217,7 @@ it('a program from a file runs its promises, and those of its packages', { tags:
       .toMatchObject({ id: 'process/no-failure', location: { file: 'main.mjs', line: lineOf(name) } });
   const refusals = {
     files: 'the program calls writeFile of node:fs',
+    command: 'the program calls execSync of node:child_process',
     subtle: 'this creates a promise',
     unbundlable: 'this creates a promise',
   };
