@@ -73,7 +73,7 @@ const others = [
 describe('watch histories', () => {
   it('have no anomalies in a run without bugs, despite delays and losses', { tags: 'long' }, () => {
     for (const scenario of ['slow-readers', 'watch-behind-snapshots']) {
-      const tracks = watchTracks(runningModel(scenario, 3000));
+      const tracks = watchTracks(runningModel(scenario, 8000));
       const points = tracks.flatMap((track) => track.points);
       expect(points.filter(({ kind }) => kind === 'events').length).toBeGreaterThan(5);
       expect(points.filter(({ flaws }) => flaws.length > 0)).toEqual([]);
