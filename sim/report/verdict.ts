@@ -71,9 +71,7 @@ export function noteLines(
         `${label}${note.count > note.runs ? ` ${grouped(note.count)} times` : ''}${runs === 1 ? '' : share(note.runs)}${note.runs < runs ? where(note) : ''}: ${describeWarning(note)}${verbose || note.stack?.[0] === undefined ? '' : `, ${note.stack[0]}`}`,
         ...(verbose ? (note.stack ?? []) : []).map((frame) => `    ${frame}`),
       ]),
-      ...(shown.length < alike.length
-        ? [`${label}: ${grouped(alike.length - shown.length)} more in the report`]
-        : []),
+      ...(shown.length < alike.length ? [`${label}: ${grouped(alike.length - shown.length)} more`] : []),
     ];
   };
   return [
