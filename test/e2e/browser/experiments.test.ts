@@ -30,16 +30,12 @@ describePage('a lesson’s experiment', (stage) => {
       const isSlider = (await page.locator('.experiment-slider').count()) > 0;
       if (isSlider) await page.keyboard.press('Home');
       const first = await headlineOf(page);
-      // The instructions are on the first screen, and the outcome and the controls fit on one.
-      const [tasks, headline, controls] = await Promise.all(
-        ['.lesson-tasks', '.experiment-headline', '.experiment-controls'].map((part) =>
-          page.locator(part).boundingBox(),
-        ),
+      // The controls come first, and share the first screen with the outcome.
+      const [controls, headline] = await Promise.all(
+        ['.experiment-controls', '.experiment-headline'].map((part) => page.locator(part).boundingBox()),
       );
-      expect((tasks?.y ?? 0) + (tasks?.height ?? 0)).toBeLessThan(Math.min(headline?.y ?? 0, phone.height));
-      expect((controls?.y ?? 0) + (controls?.height ?? 0) - (headline?.y ?? 0)).toBeLessThan(
-        phone.height - 50,
-      );
+      expect(controls?.y).toBeLessThan(headline?.y ?? 0);
+      expect((headline?.y ?? Infinity) + (headline?.height ?? 0)).toBeLessThan(phone.height);
       // Otherwise the key would scroll to them.
       await page.locator('.experiment-controls').scrollIntoViewIfNeeded();
       const box = await controlsBox(page);

@@ -144,7 +144,7 @@ describePage('a run of several services', (stage) => {
         reducedMotion: 'reduce',
       },
     );
-    const etcdEntry = /lead/;
+    const etcdEntry = /elect this member|replicate only to/;
     expect(await menuOf(page, 'n1')).toMatch(etcdEntry);
     for (const menu of [await menuOf(page, 'store-2'), await menuOf(page, 'cache')]) {
       expect(menu).toContain('power loss');
