@@ -140,7 +140,7 @@ export class Ring {
       subjects: plain === null ? subjectsOf(machines, canvas) : ['values'],
     };
     // In a low picture, values, a log and clients together would leave no room for the circles. A lesson
-    // refers to its values.
+    // refers to its values and its clients.
     const { subjects } = wanted;
     const isCrowded =
       canvas.isSmall &&
@@ -149,11 +149,8 @@ export class Ring {
       view.goal === undefined &&
       subjects.includes('log') &&
       subjects.includes('values');
-    const lighter =
-      view.focus === undefined
-        ? { subjects: subjects.filter((each) => each !== 'values') }
-        : { ...wanted, hidesClients: true };
-    const focus: StageFocus = isCrowded ? lighter : wanted;
+    const omitted = view.focus === undefined ? 'values' : 'log';
+    const focus = isCrowded ? { ...wanted, subjects: subjects.filter((each) => each !== omitted) } : wanted;
     const clients =
       focus.hidesClients === true
         ? []
