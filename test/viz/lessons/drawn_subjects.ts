@@ -94,7 +94,7 @@ export const drawnSubjects: Readonly<Record<string, readonly (readonly RegExp[])
   ],
   mvcc: [
     [/\|x\|cat\|cat\|dog\|/],
-    [/get x @2/, /\|x\|cat\|/],
+    [/\|Key index\|x\|2\|/, /\|x = cat\|@2\|/],
     [/\|y\|ant\|ant\|†/],
     [/After the compaction at 17: 1 left/, /8 of 11 pages free/],
     [/get x @2\|✗ error/],
