@@ -1,5 +1,5 @@
 // Bug: multer 2.0.2 leaves the partial file of an interrupted upload on the disk (expressjs/multer#259).
-// Fix: upgrade to 2.3.0.
+// Fix: upgrade to 2.5.0.
 const fs = require('node:fs');
 const http = require('node:http');
 const { setTimeout: sleep } = require('node:timers/promises');
@@ -12,8 +12,8 @@ function serve() {
   const receive = multer({ dest }).single('photo');
   const server = http.createServer({ requestTimeout: 30_000 }, (request, response) =>
     receive(request, response, (error) => {
-      // The server dies of a disk error, and starts again with an empty directory. It has to, because 2.3.0
-      // still leaves the file if its last write fails, also on real Node.
+      // The server dies of a disk error, and starts again with an empty directory. So only an interrupted
+      // upload can leave a file.
       if (error?.path !== undefined || ['ENOSPC', 'EIO'].includes(error?.code)) throw error;
       if (error) return response.writeHead(400).end();
       fs.unlinkSync(request.file.path);
