@@ -193,7 +193,7 @@ export const leaseTtlSecondsMax = 9_000_000_000;
 export const leaseCheckIntervalMs = 500;
 /** Maximum leases revoked per second, spread evenly over the expiry checks (etcd: leaseRevokeRate). */
 export const leaseRevokesPerSecond = 1000;
-/** Maximum lease revocations in flight per member (etcd: maxPendingRevokes). */
+/** Maximum lease revocations in flight per expiry check (etcd: maxPendingRevokes). */
 export const leaseRevokesPendingMax = 16;
 /**
  * Interval at which the remaining TTL of long leases is written to the log, if checkpoints are enabled
@@ -308,7 +308,7 @@ export type MemberLimits = {
   readonly compactionBatchLimit: number;
   /** The pause between compaction steps. Default: 10. */
   readonly compactionPauseMs: number;
-  /** The limit on lease revocations in flight. Default: 16. */
+  /** The limit on lease revocations in flight per expiry check. Default: 16. */
   readonly leaseRevokesPendingMax: number;
   /** The limit on lease checkpoints in one raft entry. Default: 1,000. */
   readonly leaseCheckpointBatchMax: number;

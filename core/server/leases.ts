@@ -190,6 +190,11 @@ export class LeaseClock {
   private readonly waiting = new Set<LeaseId>();
   /** Leases whose revoke is proposed but not applied yet. */
   private readonly inFlight = new Set<LeaseId>();
+  /**
+   * Those of them that count towards `leaseRevokesPendingMax`. Each check has its own limit (etcd:
+   * revokeExpiredLeases), so a revoke that Raft has dropped holds up no other lease until its retry.
+   */
+  private readonly batch = new Set<LeaseId>();
 
   constructor(context: RequestContext) {
     this.context = context;
@@ -238,9 +243,9 @@ export class LeaseClock {
       const ID = context.config.bugs.has('revokes-last-of-batch') ? (expired.at(-1) ?? own) : own;
       // The lessor reports an expired lease again if it stays unrevoked for too long. Assume that an earlier
       // revoke proposal was lost, and queue a new one.
-      this.inFlight.delete(ID);
       this.waiting.add(ID);
     }
+    this.batch.clear();
     this.revoke();
     this.checkpoint(nowNs);
   }
@@ -250,9 +255,10 @@ export class LeaseClock {
     const asRoot = state.auth.rootInfo();
     if (asRoot.kind === 'refused') return;
     for (const ID of this.waiting) {
-      if (this.inFlight.size >= config.leaseRevokesPendingMax) return;
+      if (this.batch.size >= config.leaseRevokesPendingMax) return;
       this.waiting.delete(ID);
       this.inFlight.add(ID);
+      this.batch.add(ID);
       const request = { kind: 'lease_revoke', lease_revoke: { ID } } as const;
       proposer.propose(request, asRoot.value, null, ports.clock.nowNs());
     }
@@ -274,8 +280,8 @@ export class LeaseClock {
   }
 
   onRevoked(ID: LeaseId): void {
-    const isOver = this.inFlight.delete(ID);
+    this.inFlight.delete(ID);
     this.waiting.delete(ID);
-    if (isOver && this.waiting.size > 0) this.revoke();
+    if (this.batch.delete(ID) && this.waiting.size > 0) this.revoke();
   }
 }

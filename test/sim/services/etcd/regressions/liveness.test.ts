@@ -73,6 +73,22 @@ testRegressions([
     },
   },
   {
+    condition: 'Raft drops the leader’s revoke of a lease, and another lease expires before the retry',
+    etcd: { knobs: { leaseRevokesPendingMax: 1 } },
+    reach(run) {
+      run.electFirst();
+      run.call(grant(lease + 1n, 5));
+      awaitExpiry(run);
+      // A leader drops proposals until its transfer times out.
+      run.nemesis.partitionOneWay([1], [2], ['MsgTimeoutNow']);
+      run.nemesis.sendAdmin('moveLeader', 2, 1);
+      run.until(observeRevoke(run));
+      run.sleep(4000);
+      const { lessor } = run.state(1);
+      return lessor.has(lease) && !lessor.has(lease + 1n);
+    },
+  },
+  {
     condition: 'a short alarm rejects the leader’s revoke of a lease',
     etcd: { members: 1 },
     reach(run) {
