@@ -411,7 +411,7 @@ export class Invariants {
    */
   onAppendAcknowledged(member: number, index: number, term: number): void {
     const acknowledged = this.acknowledgedStates[member] as AcknowledgedState;
-    if (index <= acknowledged.index || term === inSnapshot) return;
+    if (index <= acknowledged.index) return;
     acknowledged.index = index;
     acknowledged.indexTerm = term;
   }

@@ -161,7 +161,6 @@ export class MessageObservation {
     if (message.type === MessageType.appResp && !messageReject(message)) {
       const index = messageIndex(message);
       this.process.observation.onAcknowledged(message.term, index);
-      invariants.onAppendAcknowledged(this.number, index, this.process.requireMember().termAt(index));
       if (index > this.process.requireMember().commitIndex)
         invariants.ordering.onAcknowledged(this.number, message.term, index);
     } else if (message.type === MessageType.voteResp && !messageReject(message)) {

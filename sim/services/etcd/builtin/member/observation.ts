@@ -170,9 +170,11 @@ export class Observation implements MemberObserver {
     const { member, number, disk } = this.process;
     // In a later term, the entry may have been replaced while the acknowledgement waited for the disk.
     const term = member?.term === leaderTerm ? member.termAt(index) : 0;
-    const { logs, ordering } = this.clusterState.invariants;
-    if (term > 0 && disk.faultsHit === 0)
-      ordering.onAcknowledgementSent(number, index, logs.holds(number, index, term));
+    if (term <= 0) return;
+    const { invariants } = this.clusterState;
+    invariants.onAppendAcknowledged(number, index, term);
+    if (disk.faultsHit === 0)
+      invariants.ordering.onAcknowledgementSent(number, index, invariants.logs.holds(number, index, term));
   }
 
   /** Called when the member sends its vote for `candidate`, which may be itself. */

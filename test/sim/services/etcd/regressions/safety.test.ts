@@ -9,6 +9,28 @@ import { testRegressions } from './directed_run.ts';
 
 testRegressions([
   {
+    condition: 'a follower acknowledges an entry that a later leader has replaced meanwhile, and crashes',
+    etcd: { members: 5 },
+    reach(run) {
+      const { nemesis } = run;
+      run.electFirst();
+      nemesis.stallDisk(5);
+      nemesis.partitionOneWay([1], [2, 3, 4]);
+      run.submit(put('a'));
+      run.sleep(50);
+      const [{ term }, lastIndex] = [run.member(5), run.cluster.lastIndex(5)];
+      nemesis.isolate(1);
+      run.until(() => run.member(5).termAt(lastIndex) > term);
+      const sent = vi.spyOn(run.process(5), 'send').mock.calls;
+      nemesis.releaseDisk(5);
+      run.until(() => sent.some(([, each]) => each.type === MessageType.appResp && each.term === term));
+      nemesis.crash(5, 'drop');
+      nemesis.restart(5);
+      run.until(() => run.process(5).member?.termAt(lastIndex) === term);
+      return true;
+    },
+  },
+  {
     condition: 'a leader is paused and deposed between confirming a renewal and responding to it',
     reach(run) {
       const { nemesis } = run;
