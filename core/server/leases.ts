@@ -217,6 +217,7 @@ export class LeaseClock {
   private forget(): void {
     this.waiting.clear();
     this.inFlight.clear();
+    this.batch.clear();
   }
 
   private arm(): void {
