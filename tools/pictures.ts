@@ -10,9 +10,9 @@ const otherTests = { tour: 'read-a-report', teach: 'follows a put by keyboard|re
 
 const given = process.argv.slice(2);
 const names = given.length > 0 ? given : ['docs', 'thumbnails', ...Object.keys(otherTests)];
-// The remaining tests are called "the generated picture GROUP: NAME".
+// The remaining tests are called "the generated picture > GROUP: NAME".
 const patterns = names.map(
-  (name) => new Map(Object.entries(otherTests)).get(name) ?? `generated picture (?:${name}: |.*: ${name}$)`,
+  (name) => new Map(Object.entries(otherTests)).get(name) ?? `generated picture > (?:${name}: |.*: ${name}$)`,
 );
 
 await build('quick-program', 'viewer');
