@@ -191,8 +191,9 @@ export class LeaseClock {
   /** Leases whose revoke is proposed but not applied yet. */
   private readonly inFlight = new Set<LeaseId>();
   /**
-   * Those of them that count towards `leaseRevokesPendingMax`. Each check has its own limit (etcd:
-   * revokeExpiredLeases), so a revoke that Raft has dropped holds up no other lease until its retry.
+   * The leases of `inFlight` that were proposed since the last expiry check. Only these count towards
+   * `leaseRevokesPendingMax` (etcd: revokeExpiredLeases), so a revoke that Raft has dropped frees its slot at
+   * the next check, long before its retry.
    */
   private readonly batch = new Set<LeaseId>();
 
