@@ -19,6 +19,7 @@ import { basename, extname } from 'node:path';
 import thread from 'node:process';
 import { UsageError } from '../base/usage_error.ts';
 import { directoryOfPattern, formatGoAddress, parseGoAddress } from '../runtimes/go/address.ts';
+import { followLoads, type RecordedCalls, recordedCalls, recordImporter } from '../host/host_calls.ts';
 import { hintFor } from '../base/near_name.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { isBuiltIn, originOf, type ScenarioOrigin, withOrigin } from '../run/scenario/origin.ts';
@@ -94,6 +95,8 @@ interface BundledFile {
   readonly bundle: string;
   /** The path of `ScenarioFile.programs`. */
   readonly programBundle?: string | undefined;
+  /** The results of the real calls that the first thread's load has made. */
+  readonly calls: RecordedCalls;
   /** The fingerprint that the first thread took when it loaded the scenario. */
   readonly fingerprint: Fingerprint;
   /** Set if the first thread is a test runner's, which also runs the file's other tests. */
@@ -166,6 +169,8 @@ export class ScenarioLoader {
 
   constructor(options: LoaderOptions) {
     this.options = { builtIn: [], ...options };
+    // An entry point creates its loader while the user's modules import it.
+    recordImporter();
   }
 
   /** Whether `name` is that of a built-in scenario. */
@@ -205,13 +210,17 @@ export class ScenarioLoader {
     if (isBuiltIn(given)) return this.fromBuiltIn(given);
     const { sources = readSources(file), entries }: Partial<TestModules> = test?.modules ?? {};
     const code = codeOfFile(file, { sources, scenario, entries });
+    const calls = recordedCalls();
     let known: ScenarioReference | undefined;
     const reference = (): ScenarioReference => {
       if (test === undefined)
         throw new UsageError(`${file}: another thread cannot load a scenario that was passed as an object.`);
       const { address, modules } = test;
       const { fingerprint } = code;
-      return (known ??= { address, file: { bundle: modules.bundle(), fingerprint, isInRunner: true } });
+      return (known ??= {
+        address,
+        file: { bundle: modules.bundle(), calls, fingerprint, isInRunner: true },
+      });
     };
     return loaded(this.extended(scenario), {
       source: { file: basename(file) },
@@ -227,6 +236,7 @@ export class ScenarioLoader {
   /** Loads the scenario that another thread has loaded. */
   loadReference({ address, file, variables }: ScenarioReference): LoadedScenario {
     if (file === undefined) return withVariables(this.load(address), variables);
+    followLoads(file.calls);
     const scenario = namesTestFile(address)
       ? this.fromTestFile(address, file)
       : this.fromFile(
@@ -304,7 +314,12 @@ export class ScenarioLoader {
       probeMachines,
       reference: () => ({
         address,
-        file: { bundle: bundle(), programBundle: programs?.path, fingerprint: code.fingerprint },
+        file: {
+          bundle: bundle(),
+          programBundle: programs?.path,
+          calls: recordedCalls(),
+          fingerprint: code.fingerprint,
+        },
       }),
       code,
     });
@@ -357,7 +372,7 @@ export class ScenarioLoader {
       ...(file && { reload: () => prepare(file.reload()) }),
       reloadMachines: programs?.reloadMachines,
       probeMachines: programs?.probeMachines ?? file?.probeMachines,
-      reference: () => ({ address, file: { bundle, fingerprint: code.fingerprint } }),
+      reference: () => ({ address, file: { bundle, calls: recordedCalls(), fingerprint: code.fingerprint } }),
       code,
     });
   }

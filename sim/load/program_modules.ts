@@ -7,6 +7,9 @@
  */
 import { AsyncLocalStorage as NodeStorage } from 'node:async_hooks';
 import { isBuiltin } from 'node:module';
+import { UsageError } from '../base/usage_error.ts';
+import { asLaterEvaluation } from '../host/host_calls.ts';
+import { inputsOf, recordIn } from '../host/inputs.ts';
 import { currentLoop } from '../runtimes/callback/event_loop.ts';
 import { fillRandom, randomInteger, randomUuid } from '../runtimes/standard_globals.ts';
 import type { RandomStream } from '../world/random.ts';
@@ -37,10 +40,14 @@ function refusals(id: string, real: Module): Module {
     .map(([name]) => name);
   const refuse = (name: string): Callable => {
     const check = (): void => {
-      // A module's top level may wait for a real file or command, as it did when the scenario was loaded.
+      // A module's top level gets the results of the scenario's load (host/host_calls.ts).
       if (isLoading && (id === 'fs' || id === 'child_process') && name.endsWith('Sync')) return;
-      const refusal = currentLoop()?.refuse(`${name} of node:${id}`);
-      if (refusal !== undefined) throw refusal;
+      const api = `${name} of node:${id}`;
+      // Outside a turn, a property has called one of the program's methods.
+      throw (
+        currentLoop()?.refuse(api) ??
+        new UsageError(`a callback program's method calls ${api}, which it cannot use.`)
+      );
     };
     return new Proxy(real[name] as Callable, {
       apply(target, self, args: unknown[]) {
@@ -228,9 +235,10 @@ function builtin(name: string): unknown {
 
 function whileLoading<Result>(evaluate: () => Result): Result {
   const wasLoading = isLoading;
+  const world = currentLoop()?.host.world;
   isLoading = true;
   try {
-    return evaluate();
+    return recordIn(world === undefined ? null : inputsOf(world), () => asLaterEvaluation(evaluate));
   } finally {
     isLoading = wasLoading;
   }

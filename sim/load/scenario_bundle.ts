@@ -17,6 +17,7 @@ import { packageRoot } from '../../core/host/package_root.ts';
 import { UsageError } from '../base/input.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
 import { contentHash } from '../host/disk_cache.ts';
+import { asDetcd } from '../host/host_calls.ts';
 import { ignoringErrors, isRunning } from '../files/leftovers.ts';
 
 const abandonedMs = 24 * 3_600_000;
@@ -31,8 +32,8 @@ export function writeBundle(
   absolute: string,
   target: 'node' | 'program' | 'test' = 'node',
 ): string {
-  const result = bundle({ file: absolute, target });
-  if ('code' in result) return writeBundleFile(result.code);
+  const result = asDetcd(() => bundle({ file: absolute, target }));
+  if ('code' in result) return asDetcd(() => writeBundleFile(result.code));
   throw new UsageError(`${path}: can't compile it:\n${result.error}`);
 }
 

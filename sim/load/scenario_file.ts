@@ -12,6 +12,7 @@ import { plainFunction, UsageError } from '../base/input.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario/scenario.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
+import { asLaterEvaluation, asLoad } from '../host/host_calls.ts';
 import { findChanged, type HostInput } from '../host/inputs.ts';
 import { decodeText } from '../host/text_file.ts';
 import { completeScenario } from './complete_scenario.ts';
@@ -83,8 +84,9 @@ export function evaluateFile(address: string): ScenarioFile {
     query === '' &&
     !findChanged([...nativeSources].filter(({ subject }) => paths.has(subject)));
   if (isNative) for (const each of sources) nativeSources.add(each);
-  const exports = isNative ? nativeExports(path, absolute, bundle) : bundledExports(path, bundle());
-  const file = scenarioFileOf(address, sources, exports, bundle, () =>
+  const load = (): Exports =>
+    isNative ? nativeExports(path, absolute, bundle) : bundledExports(path, bundle());
+  const file = scenarioFileOf(address, sources, load, bundle, () =>
     fromSameSources(sources, () => writeProgramBundle(path, bundle())),
   );
   evaluatedFiles.set(key, file);
@@ -96,11 +98,10 @@ export function evaluateFile(address: string): ScenarioFile {
  * have changed.
  */
 export function evaluateBundledFile(address: string, bundle: string, programBundle?: string): ScenarioFile {
-  const exports = bundledExports(splitParameters(address).file, bundle);
   return scenarioFileOf(
     address,
     [],
-    exports,
+    () => bundledExports(splitParameters(address).file, bundle),
     () => bundle,
     () => programBundle,
   );
@@ -192,15 +193,20 @@ function scenarioIn(address: string, exported: unknown): unknown {
 function scenarioFileOf(
   address: string,
   sources: readonly HostInput[],
-  exports: Exports,
+  load: () => Exports,
   bundle: () => string,
   findProgramBundle: () => string | undefined,
 ): ScenarioFile {
   const { file: path } = splitParameters(address);
-  const first = defaultExport(path, exports);
-  const scenario = completeScenario(scenarioIn(address, first), path);
   const evaluateAgain = (): unknown =>
-    scenarioIn(address, defaultExport(path, bundledExports(path, bundle())));
+    asLaterEvaluation(() => scenarioIn(address, defaultExport(path, bundledExports(path, bundle()))));
+  const evaluateFirst = (): [exported: unknown, scenario: unknown] => {
+    const exported = defaultExport(path, load());
+    return [exported, scenarioIn(address, exported)];
+  };
+  // A change that cannot be replayed is refused at once, and not only by a search that evaluates it again.
+  const [first, given] = asLoad(evaluateFirst, evaluateAgain);
+  const scenario = completeScenario(given, path);
   const hasPrograms = hasCallbackPrograms(scenario);
   if (hasPrograms) checkSharedVariables(path, readFileSync(bundle(), 'utf8'), evaluateAgain() as Scenario);
   // Bundling takes about a second, so the first run uses the instance that is already loaded. That is not
@@ -256,11 +262,15 @@ function nativeExports(path: string, absolute: string, bundle: () => string): Ex
 
 /** Evaluates the bundled modules again. */
 function bundledExports(path: string, bundle: string): Exports {
-  return withLoadErrors(path, () => evaluateBundle(bundle));
+  return withLoadErrors(path, () => evaluateModules(bundle));
 }
 
-/** Evaluates the modules of a bundle, and returns the exports of its entry point. */
+/** Loads the modules of a bundle, and returns the exports of its entry point. */
 export function evaluateBundle(bundle: string): Exports {
+  return asLoad(() => evaluateModules(bundle));
+}
+
+function evaluateModules(bundle: string): Exports {
   useSourceMaps();
   return (require(bundle) as Bundle).default();
 }

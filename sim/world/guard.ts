@@ -48,6 +48,8 @@ export interface ProcessGlobals {
   readonly functions: Readonly<Record<string, (...args: never[]) => unknown>>;
   /** Its other changes to shared objects. `swap` puts them in place, and the next call takes them back. */
   readonly properties: { swap(): void };
+  /** Ends the run, because the process has called `api`. Returns the error to throw. */
+  refuse(api: string): Error;
   /** Called if the process's code starts work on the real event loop. It must not throw. */
   onRealWork(...args: Parameters<RealWorkListener>): void;
 }

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, symlinkSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { UsageError } from '../../base/input.ts';
+import { asDetcd } from '../../host/host_calls.ts';
 
 /** One release of Go on this computer. */
 export interface Toolchain {
@@ -98,7 +99,7 @@ export function outsideModuleCache(toolchain: Toolchain, scratch: string): Toolc
 /** Whether a Go that `go()` supports is on PATH. A test can use it to skip itself. */
 export function hasGo(): boolean {
   try {
-    findToolchain(process.cwd(), { GOWORK: 'off' });
+    asDetcd(() => findToolchain(process.cwd(), { GOWORK: 'off' }));
     return true;
   } catch (error) {
     if (error instanceof UsageError || error instanceof GoCommandError) return false;

@@ -4,6 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import thread from 'node:process';
+import { asDetcd } from '../../../host/host_calls.ts';
 import { type Flag, splitFlags } from '../../flags.ts';
 import { mainNameOf, nodeValueFlags, splitNodeOptions } from './flags.ts';
 
@@ -33,10 +34,9 @@ export function findFlagProblem(
   const NODE_OPTIONS = options.flatMap(({ words }) => words.map(quote)).join(' ');
   const words = args.flatMap((flag) => flag.words);
   return problems.getOrInsertComputed(JSON.stringify([NODE_OPTIONS, words]), () => {
-    const { status, stderr } = spawnSync(thread.execPath, ['--version', ...words], {
-      env: { NODE_OPTIONS },
-      encoding: 'utf8',
-    });
+    const { status, stderr } = asDetcd(() =>
+      spawnSync(thread.execPath, ['--version', ...words], { env: { NODE_OPTIONS }, encoding: 'utf8' }),
+    );
     // If Node could not be asked, a flag that flag_support.ts lacks still makes the run inconclusive.
     if (status === 0 || status === null) return undefined;
     return formatProblem(stderr.trim().split('\n', 1)[0]?.replace(`${thread.execPath}: `, '') ?? '');
