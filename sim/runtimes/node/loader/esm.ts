@@ -2,9 +2,7 @@
  * Links and evaluates a process's ES modules, in the three phases of ECMA-262 16.2.1: load the whole graph,
  * connect each import to the binding that it names, and evaluate depth first.
  *
- * An import is a copy that its `Binding` keeps current (see esm_transform.ts). So an import that is read
- * before its initialization is undefined, where Node throws a ReferenceError. Only the reads that a module's
- * top level is sure to make are checked for that.
+ * An import is a copy that its `Binding` keeps current (see esm_transform.ts).
  */
 import type { AddOnLoader } from './add_on_loader.ts';
 import { type CompiledModule, syntaxError } from './compile.ts';
@@ -149,8 +147,8 @@ export class EsModule {
   private dependencies: readonly (EsModule | ForeignModule)[] = [];
   private variables: readonly Binding[] = [];
   private setters: readonly Setter[] = [];
-  /** The binding of each import. */
-  private links: readonly (Binding | null)[] = [];
+  /** By the index of an import: the generator whose next step declares it. */
+  private readonly scopes = new Map<number, Generator>();
   /** The bindings of names that only `export *` of a CommonJS module can supply. */
   private readonly lateBindings = new Map<string, Binding>();
   readonly ownNamespace = new Binding(() => this.namespace);
@@ -205,8 +203,7 @@ export class EsModule {
     const links = fresh.map((module) => module.resolveImports());
     for (const [index, module] of fresh.entries()) {
       module.state = 'linked';
-      module.links = links[index] ?? [];
-      for (const [at, binding] of module.links.entries()) binding?.subscribe(module.setters[at] as Setter);
+      module.connect(links[index] ?? []);
     }
     return [...graph];
   }
@@ -227,9 +224,28 @@ export class EsModule {
         return (meta ??= host.createMeta());
       },
     };
-    const generate = host.compiled.run(runtime, ...host.commonJsScope) as () => NonNullable<EsModule['body']>;
+    let generate = host.compiled.run(runtime, ...host.commonJsScope) as () => NonNullable<EsModule['body']>;
+    for (const index of this.record.scopedImports) {
+      const scope = generate() as Generator<typeof generate, never>;
+      this.scopes.set(index, scope);
+      generate = scope.next().value;
+    }
     this.body = generate();
     void this.body.next();
+  }
+
+  /** Subscribes each import to its binding. A type has none. */
+  private connect(bindings: readonly (Binding | null)[]): void {
+    for (const [at, binding] of bindings.entries()) {
+      const [scope, set] = [this.scopes.get(at), this.setters[at] as Setter];
+      // A compiler's imports are undefined until then.
+      if (binding?.isReadable === false && this.host.isPlainNode)
+        binding.subscribe((value) => (scope?.next(), set(value)));
+      else {
+        scope?.next();
+        binding?.subscribe(set);
+      }
+    }
   }
 
   private resolveImports(): (Binding | null)[] {
@@ -345,7 +361,6 @@ export class EsModule {
 
   private run(): Promise<void> | undefined {
     const { addOns, filename } = this.host;
-    if (this.host.isPlainNode) this.checkEagerReads();
     let step;
     addOns.evaluating.push(filename);
     try {
@@ -360,19 +375,6 @@ export class EsModule {
     return undefined;
   }
 
-  /** Throws if the top level would read a variable of a module that an import cycle has kept from running. */
-  private checkEagerReads(): void {
-    const { filename } = this.host;
-    const read = this.record.eagerReads.find(({ index }) => {
-      const binding = this.links[index];
-      // A module that imports itself initializes the variable as it runs.
-      return binding?.isReadable === false && !this.variables.includes(binding);
-    });
-    if (read === undefined) return;
-    const error = new ReferenceError(`Cannot access '${read.name}' before initialization`);
-    throw Object.assign(error, { stack: `${String(error)}\n    at ${filename}:${read.line}:1` });
-  }
-
   /** Evaluates a new body, behind the bindings that the importers already hold. */
   private runAgain(): Promise<void> | undefined {
     const { variables } = this;
@@ -380,8 +382,7 @@ export class EsModule {
     this.instantiate();
     for (const [at, binding] of variables.entries()) binding.get = (this.variables[at] as Binding).get;
     this.variables = variables;
-    for (const [at, binding] of this.resolveImports().entries())
-      binding?.subscribe(this.setters[at] as Setter);
+    this.connect(this.resolveImports());
     return this.run();
   }
 

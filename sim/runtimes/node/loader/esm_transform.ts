@@ -13,6 +13,11 @@
  *
  * The result is a generator. Its first step hands over the accessors of the module's variables. Its function
  * declarations then already exist, as import cycles require. Its second step evaluates the module.
+ *
+ * In a cycle, an import must throw until its exporter has initialized it. So each one is a `let` in a
+ * generator of its own around the module, and the loader resumes that generator when the value exists:
+ *
+ *     function* () { yield MODULE; let a; }
  */
 import type {
   ExportDefaultDeclaration,
@@ -21,6 +26,7 @@ import type {
   Node,
   Program,
   StringLiteral,
+  VariableDeclaration,
 } from '@babel/types';
 
 /** A name that a module takes from one of its `requests`. A null `name` stands for the namespace object. */
@@ -53,8 +59,8 @@ export interface ModuleRecord {
   readonly requests: readonly ModuleRequest[];
   /** The imported variables, in the order of their setters. */
   readonly imports: readonly ImportEntry[];
-  /** The imports that the top level is sure to read, each with its index in `imports`. */
-  readonly eagerReads: readonly { readonly index: number; readonly name: string; readonly line: number }[];
+  /** The indexes of the imports that have a generator of their own, outermost first. */
+  readonly scopedImports: readonly number[];
   /** The explicit exports. A number is the index of a variable's getter. */
   readonly exports: readonly (readonly [name: string, source: number | ImportEntry])[];
   /** The getters that throw until the variable's declaration has run. */
@@ -69,6 +75,8 @@ export interface ModuleRecord {
 
 /** Rewrites one module. All the logic is in this class, because its text is part of the disk cache's key. */
 export class EsmTransform {
+  /** V8's parser cannot nest functions without limit. A module's further imports are plain variables. */
+  private readonly scopedImportsMax = 256;
   private readonly text: string;
   private readonly edits: [start: number, end: number, replacement: string][] = [];
   private readonly requests: ModuleRequest[] = [];
@@ -99,21 +107,25 @@ export class EsmTransform {
       const declaration = ('declaration' in statement && statement.declaration) || statement;
       if (declared.length === 0 || declaration.type === 'FunctionDeclaration') continue;
       this.insert(statement.end, `;$detcd.sync(${declared.join()});`);
+      if (declaration.type === 'VariableDeclaration') this.syncDeclarators(declaration);
       if (declaration.type !== 'VariableDeclaration' || declaration.kind !== 'var') lexical.push(...declared);
     }
-    const header = `'use strict';return ${this.flags.hasTopLevelAwait ? 'async ' : ''}function*(){yield $detcd$link();`;
+    const names = [...this.imports.keys()];
+    const scoped = names.filter((name) => this.mayBeUninitialized(name)).slice(0, this.scopedImportsMax);
+    const header = `'use strict';return ${'function*(){yield '.repeat(scoped.length)}${this.flags.hasTopLevelAwait ? 'async ' : ''}function*(){yield $detcd$link();`;
+    const footer = scoped.map((name) => `;let ${name}}`).toReversed();
     const getters = [...this.variables.keys()].map((name) => `()=>${name}`);
-    const setters = [...this.imports.keys()].map((name) => `$detcd$v=>{${name}=$detcd$v}`);
-    const declarations = [...this.imports.keys()].map((name) => `var ${name};`).join('');
+    const setters = names.map((name) => `$detcd$v=>{${name}=$detcd$v}`);
+    const declarations = names.flatMap((name) => (scoped.includes(name) ? [] : `var ${name};`)).join('');
     const link = `function $detcd$link(){${this.prologue}$detcd.link([${getters.join()}],[${setters.join()}])}`;
     const { code, shifts } = this.applyEdits(header);
     return {
-      code: `${code}\n;${declarations}${link}}`,
+      code: `${code}\n;${declarations}${link}}${footer.join('')}`,
       headerLength: header.length,
       shifts,
       requests: this.requests,
       imports: [...this.imports.values()],
-      eagerReads: this.findEagerReads(program),
+      scopedImports: scoped.map((name) => names.indexOf(name)),
       exports,
       lexical,
       stars: this.stars,
@@ -194,36 +206,19 @@ export class EsmTransform {
       : this.requests.push({ specifier, line: loc?.start.line ?? 1, attributes, isSource }) - 1;
   }
 
-  private findEagerReads(program: Program): ModuleRecord['eagerReads'] {
-    const indexes = new Map([...this.imports.keys()].map((name, index) => [name, index]));
-    const reads = [];
-    // After an `await`, the rest of a cycle may have run.
-    const nodes: Node[] = this.flags.hasTopLevelAwait ? [] : program.body.toReversed();
-    for (let node; (node = nodes.pop()) !== undefined;) {
-      const index = node.type === 'Identifier' ? indexes.get(node.name) : undefined;
-      if (node.type === 'Identifier' && index !== undefined) {
-        reads.push({ index, name: node.name, line: node.loc?.start.line ?? 1 });
-        indexes.delete(node.name);
-      }
-      for (const part of this.evaluatedPartsOf(node).toReversed()) if (part) nodes.push(part);
-    }
-    return reads;
+  private mayBeUninitialized(local: string): boolean {
+    const { request, name } = this.imports.get(local) as ImportEntry;
+    return name !== null && this.requests[request]?.specifier.startsWith('node:') === false;
   }
 
-  /** Returns the parts of a node that are always evaluated with it, in the module's own scope. */
-  private evaluatedPartsOf(node: Node): (Node | null | undefined)[] {
-    const { type } = node;
-    if (type === 'ClassDeclaration' || type === 'ClassExpression') return [node.superClass];
-    if (type === 'ExportNamedDeclaration' || type === 'ExportDefaultDeclaration') return [node.declaration];
-    if (type === 'VariableDeclarator') return [node.init];
-    if (type === 'IfStatement' || type === 'ConditionalExpression') return [node.test];
-    if (type === 'LogicalExpression') return [node.left];
-    if (type === 'MemberExpression') return [node.object, node.computed ? node.property : null];
-    if (type === 'ObjectProperty') return [node.computed ? node.key : null, node.value];
-    if (type === 'AssignmentExpression') return node.operator === '=' ? [node.right] : [];
-    const isWhole =
-      /^(?:(?:Array|Binary|Call|New|Object|Parenthesized|Sequence|TaggedTemplate|Unary)Expression|ExpressionStatement|SpreadElement|TemplateLiteral|VariableDeclaration)$/;
-    return isWhole.test(type) ? this.childrenOf(node) : [];
+  /** In `const a = 1, b = f();`, the call may read `a` through an import. */
+  private syncDeclarators({ declarations, kind }: VariableDeclaration): void {
+    // `using` takes no pattern.
+    if (kind.endsWith('using')) return;
+    for (const { id, end } of declarations.slice(0, -1)) {
+      const declared = this.namesIn(id).flatMap((name) => this.variables.get(name) ?? []);
+      if (declared.length > 0) this.insert(end, `,{}=[$detcd.sync(${declared.join()})]`);
+    }
   }
 
   /** `visible` has the exported variables that no enclosing scope shadows. */

@@ -80,6 +80,21 @@ const refused: Record<string, [problem: string, files: Files]> = {
       'b.mjs': `import { port } from './a.mjs'; export const options = { port }`,
     },
   ],
+  'the same in a function': [
+    "Cannot access 'port' before initialization",
+    {
+      'a.mjs': `import './b.mjs'; export const port = 1`,
+      'b.mjs': `import { port } from './a.mjs'; const read = () => port; if (read) read()`,
+    },
+  ],
+  'an import of a function that runs before its own module': [
+    "Cannot access 'port' before initialization",
+    {
+      'a.mjs': `import './b.mjs'; import port from './c.mjs'; export function read() { return typeof port }`,
+      'b.mjs': `import { read } from './a.mjs'; read()`,
+      'c.mjs': 'export default 1',
+    },
+  ],
 };
 
 const runOnNode = (files: Files) =>
@@ -100,6 +115,8 @@ it.for(Object.entries(refused))('fails at %s', { tags: 'slow' }, ([, [problem, f
 /** The bytes of a module that imports `g` from ./b.mjs, and exports it as `f`. All are ASCII. */
 const wasm = '\0asm\x01\0\0\0\x01\x05\x01\x60\0\x01\x7f\x02\x0d\x01\x07./b.mjs\x01g\0\0\x07\x05\x01\x01f\0\0';
 
+const manyNames = Array.from({ length: 3000 }, (_, i) => `n${i}`).join();
+
 const accepted: Record<string, Files> = {
   'the exports that the scan finds, also through re-exports': {
     'a.mjs': `import * as all from './b.cjs'; import { x } from './b.cjs'; console.log(Object.keys(all).join(), x, all.hidden)`,
@@ -110,6 +127,15 @@ const accepted: Record<string, Files> = {
     'a.mjs': `import { read } from './b.mjs'; export const n = 1; export var v = 2; export function f() {} console.log(read())`,
     'b.mjs': `import { n, v, f } from './a.mjs'; export const read = () => n; class C { n = n }
       try { n } catch {} { const n = 5; n } console.log(v, f.name, false && n, { n: 3 }.n)`,
+  },
+  'a cycle whose variables become ready one by one': {
+    'a.mjs': `import { read } from './b.mjs'; read(); export let m = 1, n = read(); m++; read()`,
+    'b.mjs': `import { n, m } from './a.mjs'; const attempt = (f) => { try { return f() } catch (e) { return e.name } }
+      export const read = () => (console.log(attempt(() => m), attempt(() => n)), 7)`,
+  },
+  'thousands of imports': {
+    'a.mjs': `import { ${manyNames} } from './b.mjs'; console.log(n0, n2999)`,
+    'b.mjs': `export const [${manyNames}] = Array(3000).keys()`,
   },
   'types that can be stripped': {
     'a.ts': `import { type Id, id } from './b.ts'; import c from './c.cts'; console.log(id as Id, c, typeof require)`,
