@@ -22,6 +22,7 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { CommandPaths } from '../../sim/report/command_lines.ts';
 import {
   type DeclaredTest,
+  enabledTests,
   namesTestFile,
   parseTestPath,
   selectTest,
@@ -100,8 +101,8 @@ export function scenarioRequest(name: string, flags: RunFlags): LoadedRequest {
 }
 
 /**
- * Replaces each test file among a command's arguments with its `simTest`s. It leaves out those that would not
- * test the same in a swarm, and lists them on stderr. Throws UsageError if that leaves none of a file.
+ * Replaces each test file among a command's arguments with its `simTest`s. It leaves out those that its runner
+ * would skip, or that would not test the same in a swarm, and lists them on stderr. Throws UsageError if that leaves none of a file.
  */
 export function withAllTests(names: readonly string[]): string[] {
   return names.flatMap((name) => {
@@ -109,11 +110,17 @@ export function withAllTests(names: readonly string[]): string[] {
     if (parseTestPath(name).test !== undefined) return (warnOfIgnoredOption(name), [name]);
     const tests = testsIn(name);
     if (tests.length === 0) return [name];
-    const kept = tests.filter((test) => {
+    const enabled = enabledTests(tests);
+    const reasonToSkip = (test: DeclaredTest): string | undefined => {
+      if (test.modifier === 'skip') return 'it has `.skip`';
+      if (!enabled.includes(test)) return 'another test has `.only`';
       const option = specialOptionOf(test);
-      if (option !== undefined)
-        printError(`skipped, because it has \`${option}\`: ${name}#${test.fullName}\n`);
-      return option === undefined;
+      return option && `it has \`${option}\``;
+    };
+    const kept = tests.filter((test) => {
+      const reason = reasonToSkip(test);
+      if (reason !== undefined) printError(`skipped, because ${reason}: ${name}#${test.fullName}\n`);
+      return reason === undefined;
     });
     if (kept.length === 0)
       throw new UsageError(`${name}: every test was skipped. To run one anyway, name it as FILE#TEST.`);

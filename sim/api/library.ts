@@ -34,6 +34,7 @@ import { describeNames } from '../trace/fingerprint.ts';
 import { changesBetween, isOfBuiltIn, recordedRequest } from '../load/recorded_run.ts';
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
+import { loadingRunner } from '../testing/runners.ts';
 import { callerOf } from '../load/user_code.ts';
 import { divergenceOf } from '../explain/explain.ts';
 import { explained, explainedShrunk } from '../report/explained_run.ts';
@@ -60,7 +61,7 @@ export type { RedisOptions } from '../services/redis/config.ts';
 export type { RedisReply, RedisState } from '../services/redis/queries.ts';
 export { redis } from '../services/redis/service.ts';
 export * from './browser.ts';
-export type { SimTest } from '../testing/sim_test.ts';
+export type { SimTest, SimTestFunction } from '../testing/sim_test.ts';
 // With `declaration` set, TypeScript must name the type of an exported scenario. It finds the names only in
 // entry points that it has loaded.
 export type {} from '../../scenarios/api.ts'; // oxlint-disable-line unicorn/require-module-specifiers
@@ -247,34 +248,16 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
   return resultOf(file, request, more, () => explainedShrunk(request, shrunk));
 }
 
-const { test: jestTest, expect: jestExpect } = globalThis as {
-  expect?: { getState?(): { readonly currentTestName?: string } };
-  test?: (name: string, body: () => unknown, timeoutMs: number) => void;
-};
-
 /**
- * Declares a simulation test in Jest, or in node:test if Jest is not running. See `SimTest` for its
- * behaviour. Under vitest it throws UsageError: import `simTest` from `detcd/vitest` instead.
+ * Declares a simulation test in Jest or node:test, whichever runs the file. See `SimTest` for its behaviour.
+ * Under any other runner it throws UsageError. For vitest, import `simTest` from `detcd/vitest`.
  *
  * @example
  * import { etcd, simTest } from 'detcd';
  *
  * simTest('etcd survives random faults', { machines: { etcd: etcd() }, seeds: 20 });
  */
-export const simTest: SimTest = simTestOf(
-  loader,
-  jestTest === undefined ? 'node' : 'jest',
-  (name, timeout, body) => {
-    if (process.env['VITEST'] !== undefined)
-      throw new UsageError("under vitest, import simTest from 'detcd/vitest'");
-    if (jestTest !== undefined)
-      jestTest(name, () => body(undefined, jestExpect?.getState?.().currentTestName), timeout);
-    else
-      void process
-        .getBuiltinModule('node:test')
-        .test(name, { timeout }, ({ fullName }) => body(undefined, fullName));
-  },
-);
+export const simTest: SimTest = simTestOf(loader, loadingRunner.name, loadingRunner.declare);
 
 function load(scenario: unknown, caller: string): LoadedScenario {
   return typeof scenario === 'string' ? loader.load(scenario) : loader.loadObject(scenario, caller);

@@ -13,7 +13,7 @@ import { warnOfUntestedNode } from '../runtimes/node/versions.ts';
 export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
 
-export type { SimTest } from '../testing/sim_test.ts';
+export type { SimTest, SimTestFunction } from '../testing/sim_test.ts';
 
 /**
  * Declares a vitest test that runs a scenario with many seeds. See `SimTest` for its behaviour and errors.
@@ -28,8 +28,10 @@ export const simTest: SimTest = simTestOf(
   // A test passes its scenario as an object or a file, so this entry point does not load the catalogue.
   new ScenarioLoader({ extendService: withUpstream }),
   'vitest',
-  (name, timeout, body) =>
-    it(name, { timeout }, ({ task }) => {
+  (name, options, body) =>
+    it(name, options, ({ task, expect }) => {
+      // The test counts as an assertion for `expect.requireAssertions`.
+      expect(true).toBe(true);
       const names = [name];
       for (let { suite } = task; suite !== undefined; suite = suite.suite) names.unshift(suite.name);
       return body(task.file.filepath, names.join(' > ')).finally(warnOfMissingPlugin);

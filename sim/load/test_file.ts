@@ -3,7 +3,7 @@
  * is bundled with substitutes for the runner's functions (bundler_scenario.ts), and evaluated:
  *
  *     describe, suite      evaluate their bodies
- *     simTest              records its name, options and scenario
+ *     simTest              records its name, options and scenario, also with `.skip` or `.only`
  *     it, test             do nothing
  *     hooks and mocks      do nothing, and make the tests in their scope unavailable
  *
@@ -11,7 +11,6 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { resolve } from 'node:path';
-import { format, inspect } from 'node:util';
 import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { hooksAndMocks, substitutesKey } from '../runtimes/node/bundler_scenario.ts';
@@ -19,7 +18,11 @@ import { writeBundle } from './scenario_bundle.ts';
 import { splitParameters } from './parameters.ts';
 import { checkReadable, evaluateBundle, withLoadErrors } from './scenario_file.ts';
 import { StillLoading } from './still_loading.ts';
+import { argumentsOfRow, formatTitle } from './test_title.ts';
 import { type LinkedModule, linkModules, type LinkOptions } from './vitest_linker.ts';
+
+/** The modifier of `simTest.skip` or `simTest.only`. */
+export type TestModifier = 'skip' | 'only';
 
 /** A `simTest` that a file has declared. */
 export interface DeclaredTest {
@@ -28,6 +31,7 @@ export interface DeclaredTest {
   readonly fullName: string;
   readonly options: Readonly<Record<string, unknown>>;
   readonly scenario: object;
+  readonly modifier: TestModifier | undefined;
   /** The name of a hook or a mock that applies to it, and that only the test runner can execute. */
   readonly needs: string | undefined;
   /** The name of an ordinary test before it that changes a variable, which the scenario may read. */
@@ -35,7 +39,12 @@ export interface DeclaredTest {
 }
 
 /** Called by `simTest` in place of declaring a test. */
-export type TestCollector = (name: string, options: object, scenario: object) => void;
+export type TestCollector = (
+  name: string,
+  options: object,
+  scenario: object,
+  modifier?: TestModifier,
+) => void;
 
 interface Suite {
   readonly names: readonly string[];
@@ -128,9 +137,12 @@ export function collectTests(evaluate: () => unknown): DeclaredTest[] | Promise<
     if (isVitest) deferred.push(() => evaluateSuite(suite, body));
     else evaluateSuite(suite, body);
   };
-  const collect: TestCollector = (name, options, scenario) => {
+  const collect: TestCollector = (name, options, scenario, modifier) => {
     const fullName = [...current().names, name].join(' > ');
-    found.push({ suite: current(), test: { name, fullName, options: { ...options }, scenario, follows } });
+    found.push({
+      suite: current(),
+      test: { name, fullName, options: { ...options }, scenario, modifier, follows },
+    });
   };
   const substitutes = createSubstitutes(
     addSuite,
@@ -234,21 +246,24 @@ function createSubstitutes(
   addTest: (name: string, body: Call) => void,
   isVitest: () => boolean,
 ): Record<string, unknown> {
-  const declareSuite = (name: unknown, rest: readonly unknown[], row: readonly unknown[] = []): void => {
+  const declareSuite = (
+    name: unknown,
+    rest: readonly unknown[],
+    row?: readonly unknown[],
+    index = 0,
+  ): void => {
     const body = rest.find((each): each is Call => typeof each === 'function');
     const template = typeof name === 'function' ? name.name : String(name);
-    const title = template.replaceAll(/\$(\w+)/g, (all, key: string) => {
-      const value: unknown = Reflect.get(Object(row[0]), key);
-      if (value === undefined) return all;
-      return typeof value === 'string' && !isVitest() ? value : inspect(value);
-    });
-    const placeholders = title.match(/%[sdifjo]/g)?.length ?? 0;
-    if (body !== undefined) addSuite(format(title, ...row.slice(0, placeholders)), () => body(...row));
+    const title =
+      row === undefined ? template : formatTitle(template, row, index, { quotesStrings: isVitest() });
+    if (body !== undefined) addSuite(title, () => body(...(row ?? [])));
   };
   const table = (argumentsOf: (row: unknown) => readonly unknown[]) => (rows: readonly unknown[]) =>
-    chainable((name, ...rest) => rows.forEach((row) => declareSuite(name, rest, argumentsOf(row))));
+    chainable((name, ...rest) =>
+      rows.forEach((row, index) => declareSuite(name, rest, argumentsOf(row), index)),
+    );
   const describe = chainable((name, ...rest) => declareSuite(name, rest), {
-    each: table((row) => (Array.isArray(row) ? row : [row])),
+    each: table(argumentsOfRow),
     for: table((row) => [row]),
     skip: chainable(() => undefined),
     skipIf: (isSkipped: unknown) => (isSkipped ? chainable(() => undefined) : describe),
@@ -264,8 +279,14 @@ function createSubstitutes(
   return { ...members, it: test, test };
 }
 
+/** Returns the tests that a runner would run: those with `.only`, or else those without `.skip`. */
+export function enabledTests(tests: readonly DeclaredTest[]): DeclaredTest[] {
+  const wanted = tests.some(({ modifier }) => modifier === 'only') ? 'only' : undefined;
+  return tests.filter(({ modifier }) => modifier === wanted);
+}
+
 /**
- * Returns the test that `path` selects, which may omit the name if the file has only one. Throws UsageError
+ * Returns the test that `path` selects, which may omit the name if only one is enabled. Throws UsageError
  * if it selects none or several, or one that needs the test runner.
  */
 export function selectTest(path: string, tests: readonly DeclaredTest[]): DeclaredTest {
@@ -274,8 +295,11 @@ export function selectTest(path: string, tests: readonly DeclaredTest[]): Declar
   const exact = tests.filter(({ fullName }) =>
     [fullName, fullName.replaceAll(' > ', ' ')].includes(wanted ?? ''),
   );
-  const matches =
+  const named =
     exact.length > 0 ? exact : tests.filter(({ name }) => wanted === undefined || wanted === name);
+  const enabled = enabledTests(named);
+  // A skipped test runs only if it is named.
+  const matches = wanted !== undefined && enabled.length === 0 ? named : enabled;
   const [test] = matches;
   if (test === undefined || matches.length > 1) {
     if (tests.length === 0)
@@ -285,7 +309,8 @@ export function selectTest(path: string, tests: readonly DeclaredTest[]): Declar
     if (exact.length > 1)
       throw new UsageError(`${file} has ${exact.length} tests named "${wanted}": give each its own name.`);
     const choices = tests.map(({ fullName }) => `\n  ${shellQuote(`${file}#${fullName}`)}`).join('');
-    const problem = test === undefined ? `has no simTest named "${wanted}"` : 'has several simTests';
+    const none = wanted === undefined ? 'skips every simTest' : `has no simTest named "${wanted}"`;
+    const problem = test === undefined ? none : 'has several simTests';
     throw new UsageError(`${file} ${problem}. Name one of these:${choices}`);
   }
   if (test.needs !== undefined && test.options['file'] === undefined)

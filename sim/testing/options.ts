@@ -96,3 +96,9 @@ export const optionsSchema = overridesSchema.extend({
     .optional(),
 });
 export const optionsWithScenarioSchema = optionsSchema.extend(scenarioSchema.shape);
+
+/** The arguments of `simTest.each(rows)(name, build)`. */
+export const tableSchema = z.object({
+  rows: z.custom((rows) => Array.isArray(rows) && rows.length > 0, 'an array with at least one row'),
+  build: z.custom((build) => typeof build === 'function', "a function that returns a row's test"),
+});

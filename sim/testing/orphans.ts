@@ -16,6 +16,7 @@ import { ignoringErrors } from '../files/leftovers.ts';
 import { readOpened } from '../files/opened_file.ts';
 import { exitCodes } from '../report/exit_codes.ts';
 import { failuresPathOf, readFailures } from './failures_file.ts';
+import { runningTestFile } from './runners.ts';
 import type { RunnerName } from './running_test.ts';
 import { testCallsIn } from './test_calls.ts';
 
@@ -80,9 +81,7 @@ export class DeclaredTests {
    */
   private isRunningFile(testPath: string): boolean {
     if (this.runner === 'vitest') return true;
-    const { expect } = globalThis as { expect?: { getState?(): { readonly testPath?: string } } };
-    const running = this.runner === 'jest' ? expect?.getState?.().testPath : process.argv[1];
-    return ignoringErrors(() => realpathSync(running ?? '') === realpathSync(testPath)) === true;
+    return ignoringErrors(() => realpathSync(runningTestFile() ?? '') === realpathSync(testPath)) === true;
   }
 }
 

@@ -3,7 +3,7 @@
  */
 import { resolve, sep } from 'node:path';
 import { framesOf } from '../run/world/location.ts';
-import { optionsSchema, optionsWithScenarioSchema, type SimTestOptions } from './options.ts';
+import { optionsSchema, optionsWithScenarioSchema, type SimTestOptions, tableSchema } from './options.ts';
 import { defaultSingleFaultsMax } from '../search/seed_run.ts';
 import {
   failedLines,
@@ -22,7 +22,9 @@ import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { scenarioSchema } from '../load/scenario_schema.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
 import { wantsDebugger } from '../runtimes/node/session.ts';
-import { activeCollector } from '../load/test_file.ts';
+import { activeCollector, type TestModifier } from '../load/test_file.ts';
+import { argumentsOfRow, formatTitle } from '../load/test_title.ts';
+import type { Declare } from './runners.ts';
 import { recordOutcome, type TestOutcome } from '../report/results_page.ts';
 import {
   checkSameScenario,
@@ -74,7 +76,18 @@ const overtimeMs = 600_000;
  *   check: ({ logs }) => unique(logs('charged'), 'invoice'),
  * });
  */
-export interface SimTest {
+export interface SimTest extends SimTestFunction {
+  /** Declares a test that does not run. Its stored failures are kept. */
+  readonly skip: SimTestFunction;
+  /**
+   * Declares a test that runs instead of the file's other tests, as the runner's own `only` does.
+   * `node --test` needs `--test-only` for that.
+   */
+  readonly only: SimTestFunction;
+}
+
+/** `simTest`, `simTest.skip` or `simTest.only`. */
+export interface SimTestFunction {
   <Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
     name: string,
     test: SimTestOptions & Scenario<Of, Primary, Input>,
@@ -84,17 +97,24 @@ export interface SimTest {
     options: SimTestOptions,
     scenario: Scenario<Of, Primary, Input>,
   ): void;
+  /**
+   * Declares a test for each row. `build` gets the row, or the items of a row that is an array, and returns
+   * the test's options and scenario. In `name`, `%s`, `%d`, `%i`, `%f`, `%j` and `%o` stand for the next item,
+   * `%#` for the row's index, and `$field` for a field of the row. Throws UsageError if there is no row, or
+   * if two rows get the same name.
+   *
+   * @example
+   * simTest.each([3, 5])('%i members lose nothing', (members) => ({ machines: { etcd: etcd({ members }) } }));
+   */
+  each<const Row>(
+    rows: readonly Row[],
+  ): <Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
+    name: string,
+    build: (
+      ...row: Row extends readonly unknown[] ? Row : [Row]
+    ) => SimTestOptions & Scenario<Of, Primary, Input>,
+  ) => void;
 }
-
-/**
- * Declares a test in a test runner. The runner passes the test file's path to `body`, if it knows the path,
- * and the test's name with those of its suites.
- */
-export type Declare = (
-  name: string,
-  timeoutMs: number,
-  body: (testPath?: string, fullName?: string) => Promise<void>,
-) => void;
 
 /** The features that only some test runners have. */
 export interface RunnerFeatures {
@@ -116,7 +136,7 @@ export function simTestOf(
   { importModule, readModules, coverageReporter }: RunnerFeatures = {},
 ): SimTest {
   const declared = new DeclaredTests(runner);
-  return function simTest(name: string, options: SimTestOptions, given?: object): void {
+  const add: AddTest = ({ frame, file }, modifier, name, options, given) => {
     const subject = `simTest('${name}')`;
     checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
     const scenario =
@@ -124,17 +144,15 @@ export function simTestOf(
         ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
         : checkInput(scenarioSchema, given, subject);
     const collect = activeCollector();
-    if (collect !== undefined) return collect(name, options, scenario);
+    if (collect !== undefined) return collect(name, options, scenario, modifier);
+    if (modifier === 'skip') return declare(name, { timeout: neverMs, skip: true }, async () => {}, file);
     const noteStart = declared.add();
-    const { frame, file } = callerOf(simTest);
     const limitMs = wantsDebugger() ? Infinity : timeoutMsOf(name, options, file);
     const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
     const isJestWithoutFile = runner === 'jest' && options.file === undefined;
     // The files may be edited while earlier tests run.
     const modules = readModules === undefined ? readTestModules(file, { isJestWithoutFile }) : undefined;
-    // The search enforces `limitMs`. A runner cannot interrupt a run, and its timeout would only replace the
-    // failure that the run has found.
-    declare(name, neverMs, async (testPath = file, fullName = name) => {
+    const body = async (testPath = file, fullName = name): Promise<void> => {
       noteStart(testPath, fullName);
       const record = (outcome: TestOutcome): void => {
         if (wantsDebugger()) return;
@@ -171,8 +189,48 @@ export function simTestOf(
           setStack(error, { frame, file }, runner);
         throw error;
       }
-    });
+    };
+    // The search enforces `limitMs`. A runner cannot interrupt a run, and its timeout would only replace the
+    // failure that the run has found.
+    declare(name, { timeout: neverMs, ...(modifier === 'only' && { only: true }) }, body, file);
   };
+  return Object.assign(withModifier(add, undefined), {
+    skip: withModifier(add, 'skip'),
+    only: withModifier(add, 'only'),
+  });
+}
+
+type AddTest = (
+  caller: ReturnType<typeof callerOf>,
+  modifier: TestModifier | undefined,
+  name: string,
+  options: SimTestOptions,
+  scenario?: object,
+) => void;
+
+function withModifier(add: AddTest, modifier: TestModifier | undefined): SimTestFunction {
+  function simTest(name: string, options: SimTestOptions, scenario?: object): void {
+    add(callerOf(simTest), modifier, name, options, scenario);
+  }
+  simTest.each = (rows: readonly unknown[]) =>
+    function declareRows(template: string, build: (...row: never) => SimTestOptions): void {
+      const subject = `simTest.each(rows)('${template}', build)`;
+      checkInput(tableSchema, { rows, build }, subject);
+      const caller = callerOf(declareRows);
+      const tests = rows
+        .map(argumentsOfRow)
+        .map((row, index) => ({ name: formatTitle(template, row, index), row }));
+      const [, repeated] =
+        Map.groupBy(tests, ({ name }) => name)
+          .values()
+          .find((same) => same.length > 1) ?? [];
+      if (repeated !== undefined)
+        throw new UsageError(
+          `${subject}: two rows are named "${repeated.name}", so they would share their stored failures. Add a placeholder such as %s, $field or %# to the name.`,
+        );
+      for (const { name, row } of tests) add(caller, modifier, name, build(...(row as never)));
+    };
+  return simTest;
 }
 
 /** Returns the callback programs for a scenario that runs as the object that the test has passed. */

@@ -5,6 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { ignoringErrors } from '../files/leftovers.ts';
+import { placeholder } from '../load/test_title.ts';
 import { parseFile } from '../runtimes/node/babel_parser.ts';
 
 /** A call that may declare a test. */
@@ -42,10 +43,12 @@ export function testCallsIn(path: string, mention = ''): TestCall[] {
 /** `suites` has the patterns of the enclosing suites' names, and `comments` those of the node's parent. */
 function callsUnder(node: SyntaxNode, suites: readonly string[], comments: readonly string[]): TestCall[] {
   const { callee, arguments: [title] = [] } = node;
-  if (isSimTest(node)) return [{ fullName: fullNameOf(suites, title), comments }];
+  if (callee !== undefined && isSimTest(callee)) {
+    const isTable = callee.callee !== undefined;
+    return [{ fullName: fullNameOf(suites, isTable ? patternOfRows(title) : patternOf(title)), comments }];
+  }
   const isSuite = callee !== undefined && suiteFunctions.has(rootNameOf(callee));
-  // `describe.each` fills in its placeholders.
-  const inner = isSuite ? [...suites, patternOf(title).replaceAll(/%[a-z#]|\\\$[\w]+/g, '.*')] : suites;
+  const inner = isSuite ? [...suites, patternOfRows(title)] : suites;
   const own = node.leadingComments?.map(({ value }) => value.trim()) ?? [];
   const nested = Object.values(node)
     .flat()
@@ -54,11 +57,13 @@ function callsUnder(node: SyntaxNode, suites: readonly string[], comments: reado
   const [text] = node.expression?.arguments ?? [];
   // A call with tests inside is a suite.
   const hasTitle = node.type === 'ExpressionStatement' && nested.length === 0 && isText(text);
-  return hasTitle ? [{ fullName: fullNameOf(suites, text), comments: own }] : nested;
+  return hasTitle ? [{ fullName: fullNameOf(suites, patternOf(text)), comments: own }] : nested;
 }
 
-function isSimTest({ callee }: SyntaxNode): boolean {
-  return (callee?.name ?? callee?.property?.name) === 'simTest';
+/** Whether a callee is `simTest`, with any of its modifiers. */
+function isSimTest({ name, property, callee, object }: SyntaxNode): boolean {
+  const inner = callee ?? object;
+  return (name ?? property?.name) === 'simTest' || (inner !== undefined && isSimTest(inner));
 }
 
 function isText(node: SyntaxNode | undefined): boolean {
@@ -66,8 +71,8 @@ function isText(node: SyntaxNode | undefined): boolean {
 }
 
 /** Jest joins the names with spaces. A function that declares tests may be called in further suites. */
-function fullNameOf(suites: readonly string[], title: SyntaxNode | undefined): RegExp {
-  return new RegExp(`(?:^| )${[...suites, patternOf(title)].join(' (?:> )?')}$`, 's');
+function fullNameOf(suites: readonly string[], title: string): RegExp {
+  return new RegExp(`(?:^| )${[...suites, title].join(' (?:> )?')}$`, 's');
 }
 
 /** Returns `describe` for `describe.skipIf(condition)`. */
@@ -76,10 +81,18 @@ function rootNameOf({ name = '', callee, object }: SyntaxNode): string {
   return inner === undefined ? name : rootNameOf(inner);
 }
 
-function patternOf(title: SyntaxNode | undefined): string {
+/** Like `patternOf`, for `.each`, which fills in the placeholders. */
+function patternOfRows(title: SyntaxNode | undefined): string {
+  return patternOf(title, (text) => text.split(placeholder));
+}
+
+function patternOf(title: SyntaxNode | undefined, split = (text: string) => [text]): string {
   const parts =
     typeof title?.value === 'string'
       ? [title.value]
       : (title?.quasis?.map(({ value }) => value.cooked ?? '') ?? ['', '']);
-  return parts.map((part) => RegExp.escape(part)).join('.*');
+  return parts
+    .flatMap(split)
+    .map((part) => RegExp.escape(part))
+    .join('.*');
 }

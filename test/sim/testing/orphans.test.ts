@@ -46,6 +46,9 @@ describe('under a runner that declares all tests first', () => {
     ['x.test.mjs', "const check = (name) => simTest(name, {}); if (hasGo()) check('go 1');", true],
     ['x.test.mjs', "(hasGo() ? simTest : test.skip)('go 1', {});", true],
     ['x.test.mjs', "import { simTest as sim } from 'detcd'; if (hasGo()) sim('go 1', {});", true],
+    ['x.test.mjs', 'simTest.skip(name, {});', true],
+    ['x.test.mjs', "simTest.skip.each([1])('go %i', () => ({}));", true],
+    ['x.test.mjs', "simTest.skip.each([1])('node %i', () => ({}));", false],
     ['x.test.mjs', "describe('go 1', () => { simTest('a', {}); });", false],
     ['x.test.mjs', "simTest('a', { check() { log('go 1'); } });", false],
     ['x.test.mjs', "// simTest('go 1', {});", false],
@@ -82,8 +85,6 @@ describe('under node:test', () => {
   ])('an entry of "%s" with the flags %j exits with %i', { tags: 'slow' }, (name, flags, code) => {
     const { status, stdout, stderr } = spawnSync(process.execPath, [...flags, 'x.test.mjs'], {
       cwd: project({ 'x.test.mjs': source, 'testdata/x.seeds.json': storing(name) }),
-      // `simTest` would take the child for a worker of Vitest.
-      env: Object.fromEntries(Object.entries(process.env).filter(([key]) => !key.startsWith('VITEST'))),
       encoding: 'utf8',
       timeout: testMsMax,
     });
