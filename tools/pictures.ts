@@ -3,6 +3,7 @@
 // `docs`, `thumbnails`, `tour` (docs/how-to/read-a-report.md) and `teach` (docs/how-to/teach.md).
 // Default: all.
 import { build } from './build_targets.ts';
+import { withPatternCheck } from './name_pattern.ts';
 import { root, run } from './setup.ts';
 
 /** The patterns of the tests that take a group's pictures on their way. */
@@ -18,12 +19,12 @@ const patterns = names.map(
 await build('quick-program', 'viewer');
 run(
   process.execPath,
-  [
+  withPatternCheck([
     `${root}/node_modules/vitest/vitest.mjs`,
     'run',
     '--config=test/e2e/browser/vitest.config.ts',
     `--testNamePattern=${patterns.join('|')}`,
     ...['generated_pictures', 'tour', 'inside', 'teaching'].map((name) => `test/e2e/browser/${name}.test.ts`),
-  ],
+  ]),
   { env: { ...process.env, DETCD_UPDATE: '1' } },
 );

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from './build_targets.ts';
+import { withPatternCheck } from './name_pattern.ts';
 import { root, run } from './setup.ts';
 
 await build('program', 'report', 'fleet');
@@ -26,4 +27,4 @@ process.on('exit', () => {
     process.stderr.write(`SKIPPED: ${notice}\n`);
   rmSync(directory, { recursive: true });
 });
-run(process.execPath, [`${root}/node_modules/vitest/vitest.mjs`, ...args]);
+run(process.execPath, [`${root}/node_modules/vitest/vitest.mjs`, ...withPatternCheck(args)]);

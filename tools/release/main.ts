@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { build } from '../build_targets.ts';
+import { withPatternCheck } from '../name_pattern.ts';
 import { install, root, run } from '../setup.ts';
 import { preparePackages, publishPackages, rehearsedArchive } from './packages.ts';
 import { startRegistry } from './registry.ts';
@@ -35,7 +36,7 @@ const vitest = [
   'run',
   '--config=test/e2e/release/vitest.config.ts',
 ];
-run(process.execPath, [...vitest, ...options], {
+run(process.execPath, [...vitest, ...withPatternCheck(options)], {
   env: { ...process.env, DETCD_INSTALLED: folder, npm_config_registry: local },
 });
 

@@ -24,7 +24,7 @@ export const subjects: Record<string, string[]> = {
     ...below('sim/runtimes/node', 'bundler tsconfig'),
     ...below(
       'tools',
-      'build library_guard license_texts prepare program.vite sbom scenario_index setup suites/run test.',
+      'build library_guard license_texts name_pattern prepare program.vite sbom scenario_index setup suites/run test.',
     ),
     ...below('test/support', 'compile_cache long/ native_sources quiet seed testdata/ tiers timeouts'),
   ],
@@ -42,6 +42,7 @@ export const probes = {
   'test/sim/runtimes/posix/programs.engine.test.ts':
     'gcc --version; em-config CACHE; cd "${DETCD_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/detcd}" && ls engines/stages/emscripten-*/.complete',
   'test/support/etcd_process.ts': 'etcd --version; etcdctl version',
+  'test/support/jest.ts': 'cksum test/support/jest/node_modules/jest/package.json',
   'test/e2e/browser/chromium.ts': '"${CHROMIUM_PATH:-/usr/bin/chromium}" --version',
   'test/fleet/postgres.ts': 'ls /usr/lib/postgresql/*/bin/initdb',
   'test/support/conformance_data.ts':
