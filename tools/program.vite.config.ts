@@ -36,6 +36,8 @@ const libraries = {
 const program = {
   main: at('cli/main.ts'),
   pool_thread: at('sim/api/pool_thread.ts'),
+  experiments_main: at('sim/api/experiments_main.ts'),
+  experiments_thread: at('sim/api/experiments_thread.ts'),
   watchdog_thread: at('sim/watchdog/watchdog_thread.ts'),
   view_thread: at('cli/view/load_thread.ts'),
   view_replay: at('cli/view/replay_main.ts'),

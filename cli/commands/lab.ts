@@ -17,6 +17,7 @@ import { claimDirectory } from '../../sim/files/run_files.ts';
 import { usableCores } from '../../sim/pool/core_share.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatVerdict, formatElapsed, formatRow, plural, styleFor } from '../../sim/report/format.ts';
+import { reportExperiments } from '../../sim/pool/experiments.ts';
 import { reportFailure } from '../../sim/report/test_failure.ts';
 import type { SummaryText } from '../../sim/report/summary_text.ts';
 import { noteLines } from '../../sim/report/verdict.ts';
@@ -178,13 +179,15 @@ function explain(code: string, stage: StageName, result: StageResult, progress: 
   // A storm is very slow to record, and shrinking would record it twice.
   const attempts = result.id === 'process/no-storm' ? 0 : undefined;
   try {
-    const { sentence, body, footer } = reportFailure(request, runScenario(withOutput(request)), {
+    const reported = reportFailure(request, runScenario(withOutput(request)), {
       directory: claimDirectory(join('runs', name.join('-')), [name, resolve(scenarioFileOf(stage))]),
       reproduce: commandFor('run', stage, result),
       shrinkFurther: commandFor('shrink', stage, result),
       shrinking: { attempts, onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried}`) },
       explaining: { onReplay: (number) => progress.show(`explaining, replay ${number}`) },
     });
+    progress.clear();
+    const { sentence, body, footer } = reportExperiments(request, reported);
     return { sentence, body: [...body, ...footer] };
   } finally {
     progress.clear();

@@ -17,6 +17,7 @@ import { loadRecording, prepareRuns, resolveRun, type SelectedRun } from '../sha
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { differenceLines } from '../../sim/report/events_text.ts';
+import { addExperiments } from '../shared/experiments.ts';
 import { detailed, redacted } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { formatVerdict, formatRow, styleFor, wrappedRow } from '../../sim/report/format.ts';
@@ -168,7 +169,11 @@ function reportOtherLogs(
   const name = [file.info.scenario, file.info.seed, 'replay'];
   const files = isDebugged(flags) ? null : saveRun(file, {}, name, paths.scenario);
   const [added, removed] = [outputBesides(file, recorded), outputBesides(recorded, file)];
-  if (flags.json === true) return printJson({ ...comparison, logs: { added, removed }, files });
+  const reported = { request, failing: replayed, file, written: files };
+  if (flags.json === true) {
+    printJson({ ...comparison, logs: { added, removed }, files });
+    return void addExperiments(reported, flags);
+  }
   if (added.length > 0) print(`New log lines:\n${formatOutput(added)}`);
   const footer = [
     formatRow('changed', describeNames(comparison.changed)),
@@ -179,6 +184,7 @@ function reportOtherLogs(
     ...formatFooter(null, files),
   ];
   print(formatRunReport(file, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
+  addExperiments(reported, flags);
 }
 
 /** Whether a fault selects its stalls by line number, as a script may. The others survive an edit. */

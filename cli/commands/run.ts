@@ -24,6 +24,7 @@ import {
   type VerboseFlags,
   writeOutput,
 } from '../shared/flags.ts';
+import { addExperiments } from '../shared/experiments.ts';
 import { prepareRuns, scenarioRequest, withGoArgs } from '../shared/run_selection.ts';
 import { formatRow, seconds, styleFor } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -127,10 +128,11 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
   const hasFailed = file.info.verdict.violations.length > 0;
   if (isGoTest && hasFailed && written !== null) recordLastFailure(dirname(written.trace), request.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request, executed);
+  const reported = { request, failing: executed, file, written };
   if (json)
     printJson({
       ...labels.json,
-      ...runJson(file),
+      ...runJson(addExperiments(reported, flags)),
       wallMs: Math.round(wallMs),
       files: written,
       reproduce,
@@ -144,6 +146,7 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
       print(formatRow('debug', showCommand(dirname(written.trace))));
     if (flags.history !== undefined) print(formatRow('history', flags.history));
     for (const line of formatFooter(null, written)) print(line);
+    addExperiments(reported, flags);
   }
   return runExitCode(file.info.verdict);
 }

@@ -41,6 +41,7 @@ import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
+import { addExperiments, type ReportedRun } from '../shared/experiments.ts';
 import { runHelp } from '../shared/saved_run.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
 
@@ -141,7 +142,7 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
     const { violation, withoutFaults } = shrunk;
     const shown = redactorOf(request.scenario, shrunk.file)({ violation, withoutFaults });
     return finish({ ...shrunk, ...shown, file }, flags, named, {
-      written: save(file),
+      reported: { request, failing: shrunk.file, file, written: save(file) },
       wallMs: elapsedMs,
       scenario: request.scenario,
     });
@@ -163,13 +164,14 @@ function nameOf({ info: { scenario, seed, options } }: RunFile): string[] {
 
 /** The facts of a search that its result lacks. */
 interface SearchFacts {
-  readonly written: WrittenFiles | null;
+  readonly reported: ReportedRun;
   readonly wallMs: number;
   readonly scenario: CompleteScenario;
 }
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, facts: SearchFacts): number {
-  const { written, wallMs } = facts;
+  const { reported, wallMs } = facts;
+  const { written } = reported;
   const { file, tried, accepted, abandoned, exhausted, kept, after, violation, withoutFaults } = shrunk;
   const { original } = shrunk.replays;
   if (flags.json === true) {
@@ -181,7 +183,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
       left: describeShrunkRun(file, after, faultsOf(facts.scenario)),
       violation,
       withoutFaults,
-      info: runJson(file),
+      info: runJson(addExperiments(reported, flags)),
       files: written,
     });
     return exitCodes.passed;
@@ -198,6 +200,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
     ...formatFooter(written && replayCommand(written.trace, file.info, named), written),
   ];
   print(formatRunReport(file, { word: 'shrunk', footer }, styleFor(process.stdout)));
+  addExperiments(reported, flags);
   return exitCodes.passed;
 }
 

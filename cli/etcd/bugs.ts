@@ -39,6 +39,7 @@ import { execute, historyOption, type SingleRunFlags, writeHistory } from '../co
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { headlineOf } from '../../sim/trace/summary/headline.ts';
+import { addExperiments } from '../shared/experiments.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { loader } from '../shared/run_selection.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
@@ -146,8 +147,8 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
   // Explaining takes a while, so the violation comes first.
   if (!json) print(formatBugRun(bug, script, file.info, style));
   const reproduce = reproduceCommand(file.info, defaultSizes(script.scenario));
-  const written =
-    flags.out === false ? null : saveRun(explained(request, file, { reproduce }), flags, ['bug', bug.id]);
+  const saved = flags.out === false ? file : explained(request, file, { reproduce });
+  const written = saveRun(saved, flags, ['bug', bug.id]);
   if (written !== null && file.info.verdict.violations.length > 0)
     recordLastFailure(dirname(written.trace), script.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request, file);
@@ -174,6 +175,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
     for (const line of formatFooter(reproduce, written)) print(line);
     if (flags.history !== undefined) print(formatRow('history', flags.history));
   }
+  addExperiments({ request, failing: file, file: saved, written }, flags);
   if (flags.open === true) openReport(written?.report ?? null);
   return caught ? exitCodes.passed : exitCodes.failed;
 }

@@ -45,6 +45,7 @@ import {
 } from '../../sim/faults/fields.ts';
 import { type FaultRegistry, faultsOf } from '../../sim/faults/registry.ts';
 import { type Layout, layoutOf } from '../../sim/run/scenario/layout.ts';
+import { addExperiments } from '../shared/experiments.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { nsPerSecond } from '../../core/limits.ts';
 import type { RunMoment } from '../../sim/trace/queries/listings.ts';
@@ -106,6 +107,7 @@ export function runFork(
   const reproduce = trace && replayCommand(trace, fork.info, paths);
   const file = withExplainProgress((explaining) => explained(request, fork, { ...explaining, reproduce }));
   const files = saveRun(file, flags, folder, paths.scenario);
+  const reported = { request, failing: fork, file, written: files };
   const { digest } = original.info;
   const event = firstDifference(original.trace, file.trace);
   const isSame = event === file.trace.length && event === original.trace.length;
@@ -113,7 +115,7 @@ export function runFork(
     printJson({
       fork: { digest, atNs, name },
       firstDifference: isSame ? null : event,
-      ...runJson(file),
+      ...runJson(addExperiments(reported, flags)),
       files,
     });
   } else {
@@ -130,6 +132,7 @@ export function runFork(
     ];
     const footer = [...rows, ...formatFooter(files && replayCommand(files.trace, file.info, paths), files)];
     print(formatRunReport(file, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
+    addExperiments(reported, flags);
   }
   return runExitCode(file.info.verdict);
 }

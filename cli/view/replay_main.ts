@@ -7,6 +7,7 @@ import { writeTrace } from '../../sim/files/run_files.ts';
 import { type LoadedRequest, withVariables } from '../../sim/load/loader.ts';
 import { changesBetween } from '../../sim/load/recorded_run.ts';
 import { whenLoaded } from '../../sim/load/still_loading.ts';
+import { withExperiments } from '../../sim/pool/experiments.ts';
 import { detailed, redacted } from '../../sim/report/explained_run.ts';
 import { redactorOf } from '../../sim/report/redaction.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -101,8 +102,11 @@ function repeat({ address, run, variables, tolerated, directory }: RepeatJob): n
     throw new UsageError(
       `Seed ${seed} of ${address} no longer gives the run in these results, which had the digest ${digest}. The code or its environment has changed, so run the seeds again.`,
     );
-  writeTrace(directory, detailed(request, file, { reproduce: command }));
+  const shown = detailed(request, file, { reproduce: command });
+  writeTrace(directory, shown);
   recordScenario(directory, address);
+  const narrowed = withExperiments(request, file, shown);
+  if (narrowed !== undefined) writeTrace(directory, narrowed);
   return null;
 }
 

@@ -8,7 +8,7 @@ import { packageRoot } from './package_root.ts';
  * environment. `options.env` adds to the process's environment.
  */
 export function startThread(
-  name: 'pool' | 'hash' | 'watchdog' | 'program' | 'view',
+  name: 'pool' | 'experiments' | 'hash' | 'watchdog' | 'program' | 'view',
   options: Omit<WorkerOptions, 'env'> & { readonly env?: Readonly<Record<string, string>> } = {},
 ): Worker {
   const cache = fileURLToPath(new URL('dist/compile_cache', packageRoot));

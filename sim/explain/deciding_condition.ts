@@ -28,6 +28,8 @@ export interface ConditionSearch {
   readonly fromNs: number;
   /** When the violation is complete. */
   readonly endNs: number;
+  /** See `ExperimentOptions.mayForce`. */
+  readonly mayForce: (branch: Branch) => boolean;
 }
 
 /** A run that fails unless a condition is forced from `fromNs` on. */
@@ -82,6 +84,7 @@ export function findCondition(trials: Trials, search: ConditionSearch): Deciding
   const taken = profile.dated.filter(({ atNs }) => atNs <= endNs);
   for (const { site, value, atNs, source } of rank(taken, trials.samples).slice(0, candidatesMax)) {
     const forced = { site, value: !value };
+    if (!search.mayForce(forced)) continue;
     // Most candidates end here, so this trial is a cheap one.
     if (trials.run({}, { probeFromNs: fromNs, forced, isDraft: true }).result !== 'passes') continue;
     if (!rescues(forced, { edits: {}, fromNs, file: trials.failing }) || !isHarmless(forced)) continue;

@@ -7,7 +7,10 @@
  *     deciding_condition.ts   which condition in a program decides the failure
  */
 import { isSetting, type ScheduledFault } from '../faults/schedule.ts';
+import { noLivelock } from '../run/normal/traffic.ts';
+import type { Branch } from '../run/world/conditions.ts';
 import type { DecidingCondition, NeededLoss, NeededLosses } from '../trace/experiments.ts';
+import type { Explanation } from '../trace/explanation.ts';
 import type { Capture } from './action.ts';
 import { citeFileEvent } from './cited_steps.ts';
 import { findCondition, profileOf } from './deciding_condition.ts';
@@ -16,12 +19,31 @@ import { findWindow, isInstantaneous, type WindowEdges } from './fault_window.ts
 import { findNeededLosses, historyOf, lossesUpTo, type PlacedLoss } from './needed_losses.ts';
 import type { Trials } from './trials.ts';
 
+/** The options of an explanation that concern its experiments. Only sim/pool/experiments.ts sets them. */
+export interface ExperimentOptions {
+  /** Whether to narrow the cause by experiments, unless `replays` is 0 (default false). */
+  readonly hasExperiments?: boolean;
+  /**
+   * Called before a condition is first forced, and returns false to skip it (default: none is forced). A
+   * forced condition can kill the process that runs it.
+   */
+  readonly mayForce?: (branch: Branch) => boolean;
+}
+
+/** Whether an experiment may apply to a failure that has been explained without them. */
+export function hasExperiments(explanation: Explanation | undefined): boolean {
+  if (explanation === undefined) return false;
+  const { faults, withoutFaults, violation } = explanation;
+  return faults.length > 0 && withoutFaults !== 'fails' && violation.id !== noLivelock.id;
+}
+
 /** Runs the experiments that apply to a failure, whose violation is complete at `endNs`. */
 export function runExperiments(
   trials: Trials,
   failure: Failure,
   schedule: readonly ScheduledFault[],
   endNs: number,
+  mayForce: ExperimentOptions['mayForce'],
 ): ExperimentResults {
   const { run, passing, withoutFaults, faultGroups } = failure;
   if (withoutFaults === 'fails') return {};
@@ -33,9 +55,10 @@ export function runExperiments(
   // If no single fault is decisive, they all count as one, which has no window.
   const fault = passing?.faultGroup ?? (withoutFaults === 'passes' ? faultGroups[0] : undefined);
   if (fault === undefined) return { neededLosses, losses };
-  const profile = trials.mayHaveConditions
-    ? trials.within('forcing', () => profileOf(trials, fault.atNs))
-    : undefined;
+  const profile =
+    mayForce && trials.mayHaveConditions
+      ? trials.within('forcing', () => profileOf(trials, fault.atNs))
+      : undefined;
   const search = { fault, schedule, probeFromNs: profile && fault.atNs };
   const edges =
     passing !== undefined && isInstantaneous(fault)
@@ -52,7 +75,11 @@ export function runExperiments(
     const decisive = passing
       ? [...fault.entries, ...fault.repairs]
       : schedule.filter((each) => !isSetting(each));
-    return dated && findCondition(trials, { schedule, decisive, profile: dated, fromNs, endNs });
+    return (
+      dated &&
+      mayForce &&
+      findCondition(trials, { schedule, decisive, profile: dated, fromNs, endNs, mayForce })
+    );
   };
   const condition = profile && trials.within('forcing', decide);
   return { neededLosses, losses, window: edges && describeWindow(edges, fault.event), condition };

@@ -46,7 +46,7 @@ import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { lacksProgress, selectLiveness } from './liveness.ts';
 import { selectSafety, type Selection } from './select.ts';
-import { runExperiments } from './experiments.ts';
+import { type ExperimentOptions, runExperiments } from './experiments.ts';
 import type { Difference, Failure, Passing } from './failure.ts';
 import { serviceAccountsOf } from './service_accounts.ts';
 import { Trials } from './trials.ts';
@@ -54,15 +54,15 @@ import { StackLabels } from './stacks.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep, shownEndOf } from './steps.ts';
 
 /** Options of `explainRun`. */
-export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayBudgetOptions {
+export interface ExplainOptions extends ReplayBudgetOptions, ExperimentOptions {
+  /** See `Explanation.shrunk` (default: the run was not shrunk). */
+  readonly shrunk?: Explanation['shrunk'];
   /** The name of the test (default: the scenario's). */
   readonly test?: string;
   /** Returns the text of a source file, or undefined (default: no excerpts). */
   readonly readSource?: (file: SourceFile) => string | undefined;
   /** The shrinker's runs of this failure, which need not be repeated (default: none). */
   readonly earlier?: Replays;
-  /** Whether to narrow the cause by experiments, unless `replays` is 0 (default false). */
-  readonly hasExperiments?: boolean;
 }
 
 const removalsMax = 3;
@@ -103,7 +103,8 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   let tested: Failure = { ...analysis, passing, withoutFaults };
   if (options.hasExperiments === true && limits.replays !== 0) {
     const trials = new Trials(request, file, violation, () => budget.announceReplay());
-    tested = { ...tested, experiments: runExperiments(trials, tested, schedule, select(tested).endNs) };
+    const experiments = runExperiments(trials, tested, schedule, select(tested).endNs, options.mayForce);
+    tested = { ...tested, experiments };
     // A service follows the files whose loss is needed.
     if (tested.experiments?.losses !== undefined) tested = { ...tested, accounts: serviceAccountsOf(tested) };
   }

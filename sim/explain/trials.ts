@@ -110,8 +110,7 @@ export class Trials {
     this.workDone += replay.outcome.work;
     this.tested.add(replay.file?.info.fingerprint);
     // Fingerprints conflict if the code was edited meanwhile.
-    const isValid = this.tested.conflicts.length === 0 && probe?.isRunaway !== true;
-    const result = isValid ? this.resultOf(replay.outcome) : 'unclear';
+    const result = this.tested.conflicts.length === 0 ? this.resultOf(replay.outcome) : 'unclear';
     if (probe !== undefined && forced === undefined)
       this.samples.push({ outcome: replay.outcome, result, conditions: probe });
     return { ...replay, result, ...(probe && { conditions: probe }) };

@@ -7,6 +7,8 @@
  */
 import { createHash } from 'node:crypto';
 import {
+  accessSync,
+  constants,
   existsSync,
   lstatSync,
   mkdirSync,
@@ -17,7 +19,8 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
 import { fileURLToPath } from 'node:url';
@@ -55,6 +58,22 @@ function findFolder({
   if (DETCD_CACHE_DIR !== undefined) return DETCD_CACHE_DIR || null;
   const parent = XDG_CACHE_HOME || LOCALAPPDATA || (HOME && join(HOME, '.cache'));
   return parent ? join(parent, 'detcd') : null;
+}
+
+/**
+ * Returns the directory for temporary files, which it creates inside the cache. That is the system's temporary
+ * directory if the cache is disabled or read-only.
+ */
+export function scratchFolder(): string {
+  if (cacheFolder === null) return tmpdir();
+  const folder = resolve(cacheFolder, 'scratch');
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    accessSync(folder, constants.W_OK);
+    return folder;
+  } catch {
+    return tmpdir();
+  }
 }
 
 /** Returns the SHA-256 hash of some data, in hex. */

@@ -17,13 +17,15 @@ export interface ReportedRunOptions extends ExplainOptions {
   readonly reproduce?: string | null;
 }
 
-/** Returns the run without credentials, and with its explanation if it has a violation. */
+/**
+ * Returns the run without credentials, and with its explanation if it has a violation. The experiments come
+ * after the report: see sim/pool/experiments.ts.
+ */
 export function explained(request: RunRequest, file: RunFile, options: ReportedRunOptions = {}): RunFile {
   // Writing a trace redacts it too, but without the scenario's settings.
   if (!quotesProgram(file.info) && settingsOf(request.scenario).length === 0) return file;
   if (file.info.verdict.violations.length === 0) return redacted(request, file);
-  const defaults = { readSource: readProjectFile, hasExperiments: process.env['DETCD_EXPERIMENTS'] !== '0' };
-  const { info, ...rest } = explainRun(request, file, { ...defaults, ...options });
+  const { info, ...rest } = explainRun(request, file, { readSource: readProjectFile, ...options });
   // A report may be shared, so it must not reveal where the project is.
   const reproduce = options.reproduce?.replaceAll(projectPrefix(), '');
   const explanation = info.explanation && {

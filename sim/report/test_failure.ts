@@ -2,7 +2,7 @@
 import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { ExplainOptions } from '../explain/explain.ts';
-import { writeRunFiles } from '../files/run_files.ts';
+import { writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
 import type { RunRequest } from '../run/run.ts';
 import { Replays } from '../search/replays.ts';
 import { shrink, ShrinkError, type ShrinkOptions, type ShrinkResult } from '../search/shrink/shrink.ts';
@@ -30,40 +30,46 @@ export interface FailureOptions {
 export interface ReportedFailure extends SummaryText {
   /** The run that the summary states. */
   readonly file: RunFile;
+  /** That run before its explanation and its redaction. */
+  readonly failing: RunFile;
+  readonly written: WrittenFiles;
   /** Absent if the run could not be shrunk. */
   readonly shrunk?: ShrinkResult;
   /** The rows with the commands and the report, which follow `body` and any rows of the caller. */
   readonly footer: readonly string[];
+  /** Writes the report and the summary again, from `file` with another explanation. */
+  restate(file: RunFile): ReportedFailure;
 }
 
 /** Shrinks a run that has not passed, and writes its report. Throws UsageError if it cannot be written. */
 export function reportFailure(request: RunRequest, run: RunFile, options: FailureOptions): ReportedFailure {
   const { directory, reproduce } = options;
   saveAtOnce(request, run, () => directory);
-  const { rows, ...result } =
+  const { rows, ...result }: ShrunkFailure =
     run.info.verdict.violations.length === 0
       ? { file: redacted(request, run), rows: [] }
       : shrinkFailure(request, run, options);
   // The shrunk run may end before it meets all obstacles.
   const { obstacles } = redacted(request, run).info;
-  const { sentence, body } = formatSummary(
-    { ...result.file.info, ...(obstacles && { obstacles }) },
-    false,
-    result.file.trace,
-  );
-  const footer = [
-    ...rows,
-    formatRow('debug', showCommand(shortPath(directory))),
-    ...formatFooter(reproduce, writeRunFiles(directory, result.file)),
-  ];
-  return { ...result, sentence, body, footer };
+  const restate = (file: RunFile): ReportedFailure => {
+    const summary = formatSummary({ ...file.info, ...(obstacles && { obstacles }) }, false, file.trace);
+    const written = writeRunFiles(directory, file);
+    const debug = formatRow('debug', showCommand(shortPath(directory)));
+    const footer = [...rows, debug, ...formatFooter(reproduce, written)];
+    return { ...result, ...summary, file, failing: result.shrunk?.file ?? run, written, footer, restate };
+  };
+  return restate(result.file);
+}
+
+interface ShrunkFailure extends Pick<ReportedFailure, 'file' | 'shrunk'> {
+  readonly rows: readonly string[];
 }
 
 function shrinkFailure(
   request: RunRequest,
   original: RunFile,
   { directory, reproduce, shrinking, explaining, shrinkFurther }: FailureOptions,
-): { file: RunFile; shrunk?: ShrinkResult; rows: string[] } {
+): ShrunkFailure {
   const explainOriginal = (): RunFile => explained(request, original, { ...explaining, reproduce });
   if (shrinking === null) return { file: explainOriginal(), rows: [] };
   try {

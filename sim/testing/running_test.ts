@@ -31,6 +31,7 @@ import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '..
 import { overridesSchema } from '../load/run_overrides.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
 import { SeedCoverage } from '../pool/seed_coverage.ts';
+import { reportExperiments } from '../pool/experiments.ts';
 import { searchSeeds } from '../pool/seed_search.ts';
 import { formatSummary, indented, type SummaryText } from '../report/summary_text.ts';
 import { reportFailure } from '../report/test_failure.ts';
@@ -506,7 +507,7 @@ class RunningTest {
     if (problem !== null) return errorOf('failed', problemText(problem), [formatRow('reproduce', reproduce)]);
     const directory = directoryFor(this.testPath, name, seed);
     context.onProgress(`seed ${seed} failed, and its trace is in ${directory}`);
-    const reported = reportFailure(request, file, {
+    const first = reportFailure(request, file, {
       directory,
       reproduce,
       shrinking: isBaseline ? null : { ...this.shrinkOptions(request), replays: failure.replays },
@@ -516,12 +517,14 @@ class RunningTest {
         onReplay: (number) => this.progress.startStep(`explaining seed ${seed}, replay ${number}`),
       },
     });
-    const { shrunk } = reported;
+    const { shrunk } = first;
     if (isStored && shrunk !== undefined && this.options.shrinkAttempts !== 0) {
       this.progress.update(`storing the failure of seed ${seed}`);
       stored.addSteps(seed, request, shrunk);
     }
     if (reportIn(directory) !== undefined) this.restateFailure(file, shrunk?.file ?? file, directory);
+    this.progress.update(`experiments on seed ${seed}`);
+    const reported = reportExperiments(request, first);
     // The entry is long, and few failures get one. It comes last, because a fix is the better choice.
     const entry =
       seedOfEnvironment() === undefined ? [] : suggestKnownFailure(redactedInfo(scenario, file).verdict);

@@ -42,26 +42,16 @@ export interface ProbeResult {
   readonly taken: readonly Branch[];
   /** Those that were taken from `fromNs` on, with the first such time, in that order. */
   readonly dated: readonly (Branch & { readonly atNs: number })[];
-  /** Whether the forcing was given up, because it seemed to keep a loop from ending. */
-  readonly isRunaway: boolean;
 }
-
-/**
- * The most outcomes that a trial changes. Forcing can keep a loop or a recursion from ending, and each round
- * may double its data. V8 aborts the whole process if a program exhausts its memory.
- */
-const forcedEvaluationsMax = 16;
 
 /** The probe of one run, in one thread. */
 export class ConditionProbe implements ProbeResult {
   readonly settings: ProbeSettings;
   readonly taken: Branch[] = [];
   readonly dated: (Branch & { readonly atNs: number })[] = [];
-  isRunaway = false;
   /** By site, for false and for true. A program may have replaced the methods of `Map`. */
   private readonly progress: Record<string, ('taken' | 'dated' | undefined)[] | undefined> =
     Object.create(null);
-  private forcedCount = 0;
 
   constructor(settings: ProbeSettings) {
     this.settings = settings;
@@ -77,15 +67,12 @@ export class ConditionProbe implements ProbeResult {
       if (before === undefined) this.taken[this.taken.length] = { site, value };
       if (now === 'dated') this.dated[this.dated.length] = { site, value, atNs };
     }
-    if (now !== 'dated' || site !== forced?.site || value === forced.value) return value;
-    this.isRunaway ||= ++this.forcedCount > forcedEvaluationsMax;
-    return this.isRunaway ? value : forced.value;
+    return now === 'dated' && site === forced?.site ? forced.value : value;
   }
 
   /** Adds what the probe of the same run has observed in another thread. */
-  add({ taken, dated, isRunaway }: ProbeResult): void {
+  add({ taken, dated }: ProbeResult): void {
     for (const branch of taken) this.taken.push(branch);
     for (const branch of dated) this.dated.push(branch);
-    this.isRunaway ||= isRunaway;
   }
 }

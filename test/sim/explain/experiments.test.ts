@@ -14,7 +14,7 @@ import { project, scenarioOf } from '../runtimes/node/project.ts';
 import { explain, outline } from './support.ts';
 
 const slow = { tags: 'slow' };
-const withExperiments = { hasExperiments: true };
+const withExperiments = { hasExperiments: true, mayForce: () => true };
 
 const passes = (request: Omit<RunRequest, 'seed'>): boolean =>
   runScenario({ seed: '1', ...request }).info.verdict.passed;

@@ -31,9 +31,9 @@ export function enterProbe({ spec: { session, probe: settings } }: NodeProcess, 
 
 /** Returns what a session's probe has observed in this thread, and forgets it. */
 export function takeProbeResult(session: number): ProbeResult {
-  const { taken = [], dated = [], isRunaway = false } = probes.get(session) ?? {};
+  const { taken = [], dated = [] } = probes.get(session) ?? {};
   probes.delete(session);
-  return { taken, dated, isRunaway };
+  return { taken, dated };
 }
 
 /** Returns a module of a probed process with its conditions rewritten. */
