@@ -1,13 +1,14 @@
 #!/usr/bin/env node
 import './require_node.mjs';
 import { existsSync } from 'node:fs';
-import module from 'node:module';
 import { fileURLToPath } from 'node:url';
 
 /** @param {string} path */
 const at = (path) => new URL(`../${path}`, import.meta.url);
 // A clone builds itself on first use. The published package is already built, and has no tools.
-const isBuilt = ['dist/stamps/quick-program', 'dist/program/main.js'].every((path) => existsSync(at(path)));
+const isBuilt = ['dist/stamps/quick-program', 'dist/program/compile_cache.js'].every((path) =>
+  existsSync(at(path)),
+);
 if (!isBuilt && existsSync(at('tools/build_targets.ts'))) {
   const { buildTargets } = await import('../tools/build_targets.ts');
   // `npm ci` would delete the packages that are there.
@@ -20,7 +21,5 @@ Install it again with scripts allowed (no --ignore-scripts), or install the tarb
   );
   process.exit(2);
 }
-// The cache is next to the program, not in a shared temporary directory, where another user could replace it.
-// An older Node lacks this export, so a named import would fail before the check of the version.
-module.enableCompileCache(fileURLToPath(at('dist/compile_cache')));
+await import(at('dist/program/compile_cache.js').href);
 await import(at('dist/program/main.js').href);

@@ -35,6 +35,7 @@ const libraries = {
 
 const program = {
   main: at('cli/main.ts'),
+  compile_cache: at('cli/compile_cache_main.ts'),
   pool_thread: at('sim/api/pool_thread.ts'),
   experiments_main: at('sim/api/experiments_main.ts'),
   experiments_thread: at('sim/api/experiments_thread.ts'),

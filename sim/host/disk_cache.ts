@@ -7,8 +7,6 @@
  */
 import { createHash } from 'node:crypto';
 import {
-  accessSync,
-  constants,
   existsSync,
   lstatSync,
   mkdirSync,
@@ -20,12 +18,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
 import { threadId } from 'node:worker_threads';
+import { cacheFolder, folderInCache } from '../../core/host/cache_folder.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 
 /** Part of every name, so that versions of detcd with different formats do not overwrite each other. */
@@ -41,39 +40,22 @@ const ownFileNames = {
   '.': /^[\da-f]{64}\.entry(?:\.\d+-\d+)?$/,
   go: /^[\da-f]{64}\.wasm(?:\.detcd-go-\w+)?(?:\.json|\.lock)?$/,
 };
+/** Node keeps compiled code in a directory for each of its releases. */
+const compiledName = /^[\da-f]{8}$/;
+/** What a killed process has left in `scratchFolder`. */
+const scratchName = /^detcd-(?:go|setup|untested)-/;
 // The cache is also used during a run, when the clocks are virtual.
 const { timeOrigin } = performance;
 const elapsedMs = performance.now.bind(performance);
 const realNowMs = (): number => timeOrigin + elapsedMs();
-/** The directory of all caches, or null if caching is disabled. */
-export const cacheFolder = findFolder(thread.env);
 const temporarySuffix = `.${thread.pid}-${threadId}`;
 
-function findFolder({
-  DETCD_CACHE_DIR,
-  XDG_CACHE_HOME,
-  LOCALAPPDATA,
-  HOME,
-}: NodeJS.ProcessEnv): string | null {
-  if (DETCD_CACHE_DIR !== undefined) return DETCD_CACHE_DIR || null;
-  const parent = XDG_CACHE_HOME || LOCALAPPDATA || (HOME && join(HOME, '.cache'));
-  return parent ? join(parent, 'detcd') : null;
-}
-
 /**
- * Returns the directory for temporary files, which it creates inside the cache. That is the system's temporary
- * directory if the cache is disabled or read-only.
+ * Returns the directory for temporary files, which is inside the cache. If that is disabled or read-only, it is
+ * the system's.
  */
 export function scratchFolder(): string {
-  if (cacheFolder === null) return tmpdir();
-  const folder = resolve(cacheFolder, 'scratch');
-  try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    accessSync(folder, constants.W_OK);
-    return folder;
-  } catch {
-    return tmpdir();
-  }
+  return folderInCache('scratch') ?? tmpdir();
 }
 
 /** Returns the SHA-256 hash of some data, in hex. */
@@ -181,7 +163,10 @@ export function writeEntry(file: string, bytes: Uint8Array): void {
  */
 export function pruneCache(parent: string, nowMs = realNowMs(), keptBytesMax = bytesMax): void {
   try {
-    const files = Object.entries(ownFileNames).flatMap(([folder, pattern]) =>
+    const compiled = namesIn(join(parent, 'compile')).map(
+      (name) => [`compile/${name}`, compiledName] as const,
+    );
+    const files = [...Object.entries(ownFileNames), ...compiled].flatMap(([folder, pattern]) =>
       filesMatching(join(parent, folder), pattern),
     );
     let bytes = 0;
@@ -189,14 +174,21 @@ export function pruneCache(parent: string, nowMs = realNowMs(), keptBytesMax = b
       bytes += size;
       if (bytes > keptBytesMax || nowMs - usedMs > entryAgeMsMax) rmSync(path, { force: true });
     }
+    for (const name of namesIn(join(parent, 'scratch'))) {
+      const path = join(parent, 'scratch', name);
+      if (scratchName.test(name) && nowMs - lstatSync(path).mtimeMs > entryAgeMsMax)
+        rmSync(path, { recursive: true });
+    }
   } catch {
     // The files belong to another user, or are open on Windows.
   }
 }
 
+const namesIn = (folder: string): string[] => (existsSync(`${folder}/`) ? readdirSync(folder) : []);
+
 /** Lists the regular files of a directory whose names match. Another process may be deleting them. */
 function filesMatching(folder: string, pattern: RegExp): { path: string; size: number; usedMs: number }[] {
-  return (existsSync(`${folder}/`) ? readdirSync(folder) : []).flatMap((name) => {
+  return namesIn(folder).flatMap((name) => {
     const path = join(folder, name);
     const stats = pattern.test(name) ? lstatSync(path, { throwIfNoEntry: false }) : undefined;
     return stats?.isFile() === true ? { path, size: stats.size, usedMs: stats.mtimeMs } : [];

@@ -20,13 +20,13 @@ import {
   writeFileSync,
   writeSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { withHeartbeat } from '../../../core/host/heartbeat.ts';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
-import { cacheFolder, contentHash, pruneCache, readAndTouch } from '../../host/disk_cache.ts';
+import { cacheFolder } from '../../../core/host/cache_folder.ts';
+import { contentHash, pruneCache, readAndTouch, scratchFolder } from '../../host/disk_cache.ts';
 import {
   defineBuilds,
   HostCache,
@@ -207,7 +207,7 @@ function load(program: string, patch: GoPatch | undefined): GoBuild {
 
 /** Calls `work` with a temporary directory, and turns a failed `go` command into a UsageError. */
 function withScratch<Result>(program: string, work: (scratch: string) => Result): Result {
-  const scratch = mkdtempSync(resolve(tmpdir(), 'detcd-go-'));
+  const scratch = mkdtempSync(resolve(scratchFolder(), 'detcd-go-'));
   try {
     return work(scratch);
   } catch (error) {

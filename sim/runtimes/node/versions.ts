@@ -1,10 +1,10 @@
 /** The version of Node that detcd is tested on. The runtime replaces internals, which each major changes. */
 import { writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import thread from 'node:process';
 import { isMainThread } from 'node:worker_threads';
 import { printUnbuffered } from '../../../core/host/printing.ts';
+import { scratchFolder } from '../../host/disk_cache.ts';
 
 /** Change it once test/sim/runtimes/node passes on the new version, starting with contract.test.ts. */
 const testedMajor = 26;
@@ -18,7 +18,7 @@ function hasSiblingWarned(): boolean {
   const isForked = isMainThread && (thread.send !== undefined || 'NODE_TEST_CONTEXT' in env);
   if (isMainThread && !isForked && !('JEST_WORKER_ID' in env)) return false;
   try {
-    writeFileSync(join(tmpdir(), `detcd-untested-node-${isForked ? ppid : pid}`), '', { flag: 'wx' });
+    writeFileSync(join(scratchFolder(), `detcd-untested-node-${isForked ? ppid : pid}`), '', { flag: 'wx' });
     return false;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EEXIST';

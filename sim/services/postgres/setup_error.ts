@@ -1,7 +1,7 @@
 /** The error of a setup program that failed: its reason, its obstacles and the path of its whole log. */
 import { mkdtempSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { scratchFolder } from '../../host/disk_cache.ts';
 import { formatVirtualTime } from '../../base/format_values.ts';
 import { UsageError } from '../../base/usage_error.ts';
 import { errorLines } from '../../base/usage_text.ts';
@@ -58,7 +58,7 @@ function reasonsOf({ violations, logs }: World, machine: string): string[] {
 /** A directory that cannot be written must not hide the program's error. */
 function writeLog(machine: string, text: string): string | null {
   try {
-    const path = join(mkdtempSync(join(tmpdir(), 'detcd-setup-')), `${machine}.log`);
+    const path = join(mkdtempSync(join(scratchFolder(), 'detcd-setup-')), `${machine}.log`);
     writeFileSync(path, text);
     return path;
   } catch {

@@ -11,9 +11,7 @@ const succeeds = async (line: string, folder: string): Promise<void> =>
   expect(await sh(line, folder)).toMatchObject({ code: 0 });
 
 const filesIn = (project: string): string[] =>
-  readdirSync(join(project, 'node_modules/detcd'), { recursive: true, encoding: 'utf8' })
-    .filter((path) => !path.includes('compile_cache'))
-    .sort();
+  readdirSync(join(project, 'node_modules/detcd'), { recursive: true, encoding: 'utf8' }).sort();
 
 it("installs the files of the tarball from git, and runs the README's scenario", async () => {
   const [repository, project] = [join(home(), 'repository'), join(home(), 'from-git')];

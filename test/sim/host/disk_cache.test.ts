@@ -76,6 +76,16 @@ it("Go builds share the limit, a use counts as recent, and the user's files stay
   expect([keptWithin(), keptWithin(30), keptWithin(0)]).toEqual([names, [...foreign, ...used], foreign]);
 });
 
+it('removes old compiled code, and what a killed process has left', () => {
+  const names = ['compile/v26-x64/0123abcd', 'scratch/detcd-go-x1Y2z3/overlay.json', 'scratch/notes'];
+  const folder = project(Object.fromEntries(names.map((name) => [name, ''])));
+  const keptAfter = (days: number): string[] => {
+    pruneCache(folder, Date.now() + days * 86_400_000);
+    return names.filter((name) => existsSync(join(folder, name)));
+  };
+  expect([keptAfter(1), keptAfter(31)]).toEqual([names, ['scratch/notes']]);
+});
+
 describe('an entry', () => {
   const bytes = Buffer.from('the result');
   const entryIn = (folder: string, digit = 'a'): string => join(folder, 'cache', entryName(digit));
