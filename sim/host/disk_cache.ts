@@ -43,7 +43,7 @@ const ownFileNames = {
 /** Node keeps compiled code in a directory for each of its releases. */
 const compiledName = /^[\da-f]{8}$/;
 /** What a killed process has left in `scratchFolder`. */
-const scratchName = /^detcd-(?:go|setup|untested)-/;
+const scratchName = /^(?:detcd-(?:go|setup|untested)-|go-build)/;
 // The cache is also used during a run, when the clocks are virtual.
 const { timeOrigin } = performance;
 const elapsedMs = performance.now.bind(performance);

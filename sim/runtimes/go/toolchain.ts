@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, symlinkSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { UsageError } from '../../base/input.ts';
+import { scratchFolder } from '../../host/disk_cache.ts';
 import { asDetcd } from '../../host/host_calls.ts';
 
 /** One release of Go on this computer. */
@@ -55,7 +56,14 @@ export function runGo(
   // Some distributions keep the command elsewhere. Then it is the one on PATH.
   const { error, status, signal, stdout, stderr } = spawnSync(own && existsSync(own) ? own : 'go', args, {
     cwd: directory,
-    env: { ...process.env, ...settings, PWD: directory, ...(own && { GOTOOLCHAIN: 'local' }), ...env },
+    env: {
+      GOTMPDIR: scratchFolder(),
+      ...process.env,
+      ...settings,
+      PWD: directory,
+      ...(own && { GOTOOLCHAIN: 'local' }),
+      ...env,
+    },
     encoding: 'utf8',
     maxBuffer: Infinity,
   });
