@@ -13,7 +13,9 @@ const nodeOnly = [
   'core/serve/',
   'sim/host/',
   'sim/watchdog/',
+  'sim/runtimes/callback/modules/',
   'sim/runtimes/go/',
+  'sim/runtimes/javascript/',
   'sim/runtimes/node/',
   'sim/runtimes/posix/',
   'sim/services/etcd/gateway/',
@@ -140,7 +142,9 @@ describe('layering', () => {
   });
 
   it('no runtime imports another one', () => {
-    const runtimeOf = (path: string): string | undefined => /^sim\/runtimes\/(\w+)\//.exec(path)?.[1];
+    // `javascript` is no runtime: it has what `callback` and `node` share.
+    const runtimeOf = (path: string): string | undefined =>
+      /^sim\/runtimes\/(?!javascript\/)(\w+)\//.exec(path)?.[1];
     const wrong = all
       .filter((source) => isUnder(source, 'sim/runtimes/'))
       .flatMap((source) =>

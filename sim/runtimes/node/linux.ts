@@ -10,7 +10,7 @@ import thread from 'node:process';
 import url from 'node:url';
 import { builtinOf, defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { instantiateBuiltin, internalBinding, requireInternal, substitutes } from './internals.ts';
-import { errnos, fileConstants, signals } from './linux_constants.ts';
+import { errnos, fileConstants, signals } from '../javascript/linux_constants.ts';
 
 /** Returns the path on a machine for a `file:` URL. */
 export function simulatedPathOfUrl(given: string | URL, options?: url.FileUrlToPathOptions): string {

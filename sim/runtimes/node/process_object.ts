@@ -19,7 +19,7 @@ import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
 import { evalFlags, nodeFlagsOf } from './launch/flags.ts';
 import { instantiateBuiltin, requireInternal } from './internals.ts';
-import { errnos, signals } from './linux_constants.ts';
+import { errnos, signals } from '../javascript/linux_constants.ts';
 import {
   type ActiveHandle,
   type Callback,

@@ -7,7 +7,7 @@ import { checkExit, notePrintedError, type ProgramFailure } from '../../run/verd
 import type { World } from '../../run/world/world.ts';
 import { Supervision } from '../supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
-import { signals } from './linux_constants.ts';
+import { signals } from '../javascript/linux_constants.ts';
 import { Task } from './tasks.ts';
 import { type ChainStep, startChain } from './launch/chain.ts';
 import type { RemoteProcess } from './remote_process.ts';

@@ -7,7 +7,7 @@ import type { LogLevel } from '../../../core/ports.ts';
 import { ChildProcess } from '../../run/machines/child_process.ts';
 import type { VirtualMachine } from '../../run/machines/machine.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
-import { signals } from './linux_constants.ts';
+import { signals } from '../javascript/linux_constants.ts';
 import type { Executable } from './launch/executable.ts';
 import type { CallbackId, ChildSetup } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';

@@ -18,7 +18,7 @@ import {
   signEcdsa,
   signPss,
   toBytes,
-} from './keys.ts';
+} from '../../javascript/keys.ts';
 
 /** A key argument in its long form. */
 interface KeyOptions {

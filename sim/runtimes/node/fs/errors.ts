@@ -1,7 +1,7 @@
 /** The paths and errors of Node's native `fs` binding. The errors have the same messages and fields. */
 import { isUtf8 } from 'node:buffer';
 import { getSystemErrorMap } from 'node:util';
-import { errnos } from '../linux_constants.ts';
+import { errnos } from '../../javascript/linux_constants.ts';
 
 /** A path as Node's `fs` passes it to the binding. */
 export type NativePath = string | Uint8Array;

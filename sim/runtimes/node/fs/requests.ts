@@ -8,7 +8,7 @@ import { blockBytes } from '../../../world/disk/disk.ts';
 import type { FileStatus, FileSystem } from '../../../world/disk/filesystem.ts';
 import type { FileAttributes, FileType } from '../../../world/disk/inodes.ts';
 import { OpenFlag, openOptionsOf, syncsWrites } from '../../../world/disk/open_flags.ts';
-import { fileConstants as constants } from '../linux_constants.ts';
+import { fileConstants as constants } from '../../javascript/linux_constants.ts';
 import { locationOf, type NodeProcess } from '../process.ts';
 import { createProxy } from '../protocol.ts';
 import { codeOf, encodeName, fileError, type NativePath, orUndefined, textOf } from './errors.ts';

@@ -3,7 +3,7 @@
  * classes sit on top of them, including its recursive watcher for Linux.
  */
 import timers from 'node:timers';
-import { errnos } from '../linux_constants.ts';
+import { errnos } from '../../javascript/linux_constants.ts';
 import { type ActiveHandle, current } from '../process.ts';
 import { encodeName, type NativePath, textOf } from './errors.ts';
 import { FileCalls, packFields, statFields } from './requests.ts';

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { constants } from 'node:os';
 import { expect, it } from 'vitest';
-import { errnos, fileConstants, signals } from '../../../../sim/runtimes/node/linux_constants.ts';
+import { errnos, fileConstants, signals } from '../../../../sim/runtimes/javascript/linux_constants.ts';
 import { simulated } from './project.ts';
 
 it.runIf(process.platform === 'linux' && process.arch === 'x64')('the constants are those of Linux', () => {

@@ -5,7 +5,7 @@
  * that it does not cover.
  */
 import crypto, { type KeyObject } from 'node:crypto';
-import type { RandomStream } from '../../../world/random.ts';
+import type { RandomStream } from '../../world/random.ts';
 
 const { checkPrimeSync, constants, createECDH, createHash, createPrivateKey, privateEncrypt, publicEncrypt } =
   crypto;
