@@ -19,7 +19,8 @@ const deferred =
 const maybeDeferred = /^(?:ZLIB|\w+REQUEST)$/;
 const framesMax = 40;
 
-function currentStack(): string {
+/** Returns a stack trace that is deep enough to reach the user's code through its libraries. */
+export function currentStack(): string {
   const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
   Reflect.set(Error, 'stackTraceLimit', framesMax);
   const { stack = '' } = new Error();

@@ -27,7 +27,7 @@ type Resource = readonly [isAsync: boolean | undefined, dispose?: () => unknown,
 
 /** Stores the helpers on the class, under `Symbol.for(key)`. Returns the matching `Array.fromAsync`. */
 export function installAsyncHelpers(
-  { Promise, awaitValue }: Promises,
+  { Promise, awaitValue, isPending }: Promises,
   key: string,
 ): (items: never, map?: never, self?: never) => unknown {
   /** In an async generator, tells an `await` from a `yield`. */
@@ -216,6 +216,7 @@ export function installAsyncHelpers(
   }
 
   const helpers = {
+    isPending,
     __async: runAsync,
     __await: Awaited,
     __forAwait: iterate,

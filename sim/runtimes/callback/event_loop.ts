@@ -17,6 +17,7 @@ import { readJavaScriptStack } from '../../run/machines/spin.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { activeGlobals, isInRun, type ProcessGlobals, switchGlobals } from '../../world/guard.ts';
 import type { RandomStream } from '../../world/random.ts';
+import { currentStack } from '../../world/real_work.ts';
 import { asyncHelpersKey } from '../standard_globals.ts';
 import { AsyncContext } from './async_context.ts';
 import { installAsyncHelpers } from './async_functions.ts';
@@ -157,10 +158,13 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   }
 
   /** Ends the run at the end of this turn, because the program has called `api`. Returns the error. */
-  refuse(api: string): UsageError {
+  refuse(
+    api: string,
+    advice = `Give it a transport and storage that use machine.send and machine.disk, ${useNode}.`,
+  ): UsageError {
     return (this.refusal ??= usageError(
-      this.linesOf(new Error().stack),
-      `the program calls ${api}, which a callback program cannot use. Give it a transport and storage that use machine.send and machine.disk, ${useNode}.`,
+      this.linesOf(currentStack()),
+      `the program calls ${api}, which a callback program cannot use. ${advice}`,
     ));
   }
 

@@ -22,6 +22,8 @@ export interface Promises {
   readonly Promise: PromiseConstructor;
   /** Calls back in the job in which `await value` would continue. */
   readonly awaitValue: (value: unknown, onValue: Reaction, onError: Reaction) => void;
+  /** Whether a value is one of these promises, and has not settled. Node's web streams need to know. */
+  readonly isPending: (value: object) => boolean;
 }
 
 /** Creates the class. */
@@ -32,7 +34,7 @@ export function createPromise({ enqueue, bindContext = (job) => job, checkReject
   const isObject = (value: unknown): value is object => Object(value) === value;
 
   class State {
-    private status: 'pending' | 'fulfilled' | 'rejected' = 'pending';
+    status: 'pending' | 'fulfilled' | 'rejected' = 'pending';
     private result: unknown;
     private isHandled = false;
     private waiting: (() => void)[] | undefined;
@@ -252,6 +254,7 @@ export function createPromise({ enqueue, bindContext = (job) => job, checkReject
 
   return {
     Promise: Promise as unknown as PromiseConstructor,
+    isPending: (value) => stateOf(value)?.status === 'pending',
     awaitValue(value, onValue, onError) {
       if (isObject(value)) stateOf(toPromise(Promise, value))?.subscribe(onValue, onError);
       else enqueue(bindContext(() => onValue(value)));

@@ -6,9 +6,10 @@
 import type * as Crypto from 'node:crypto';
 import type * as Util from 'node:util';
 import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
+import { listedExports, unlistedExports } from '../javascript/builtin_exports.ts';
 import { requireInternal } from './internals.ts';
 import { isolateSetting, reach, watchGroup } from './isolation.ts';
-import { type Callback, type NodeProcess, replaceMembers } from './process.ts';
+import { type Callback, type NodeProcess, notSimulatedStub, replaceMembers } from './process.ts';
 
 const requireReal = createRequire(import.meta.url);
 const factories = new Map<string, (process: NodeProcess) => object>();
@@ -44,8 +45,26 @@ export function builtinOf(process: NodeProcess, specifier: string): object {
 export function readOnlyBuiltinOf(process: NodeProcess, specifier: string): object {
   const name = specifier.replace(/^node:/, '');
   const builtins = process.own(builtinsOf);
-  if (!builtins.has(name)) builtins.set(name, factories.get(name)?.(process) ?? sharedBuiltin(process, name));
-  return builtins.get(name) as object;
+  return builtins.getOrInsertComputed(name, () => {
+    if (name !== 'process' && name !== 'console' && listedExports(name) === undefined)
+      notSimulatedStub(`node:${name}`)();
+    const own = factories.get(name)?.(process);
+    return own === undefined ? sharedBuiltin(process, name) : refuseUnlisted(name, own);
+  });
+}
+
+/** By module: the functions that a later release of Node has added, which nobody has checked. */
+const unlistedFunctions = new Map<string, readonly string[]>();
+
+/** Replaces the functions in a module's `exports` that javascript/builtin_exports.ts does not list. */
+function refuseUnlisted(id: string, exports: object): object {
+  if (listedExports(id) === undefined) return exports;
+  const names = unlistedFunctions.getOrInsertComputed(id, () =>
+    unlistedExports(id, exports).filter((name) => typeof Reflect.get(exports, name) === 'function'),
+  );
+  for (const name of names)
+    Reflect.defineProperty(exports, name, { value: notSimulatedStub(`${id}.${name}`), writable: true });
+  return exports;
 }
 
 /** The modules whose objects a program gets through another module, such as a request's socket. */
@@ -95,10 +114,13 @@ const settings: Readonly<Record<string, (real: object) => Setting[]>> = {
   dns: (real) => [methods(real, 'DefaultResultOrder')],
 };
 
+const realBuiltins = new Map<string, object>();
 const reachedOf = () => new Set<string>();
 
 function realBuiltin(name: string): object {
-  return requireReal(`node:${name}`);
+  return realBuiltins.getOrInsertComputed(name, () =>
+    refuseUnlisted(name, requireReal(`node:${name}`) as object),
+  );
 }
 
 function rootsOf(name: string): unknown[] {

@@ -6,7 +6,8 @@
  *   result.
  * - `os` and `v8` report fixed values.
  *
- * The other sources, such as dates, GC and OpenSSL's randomness, each have a module in this folder.
+ * The other sources, such as dates and GC, each have a module in this folder. What callback programs also
+ * need, such as seeded keys, is in ../../javascript.
  */
 import buffers from 'node:buffer';
 import crypto from 'node:crypto';
@@ -19,74 +20,77 @@ import {
   current,
   currentOrNone,
   awaitRealWork,
+  locationOf,
   replace,
   markActivity,
   replaceMembers,
 } from '../process.ts';
 import { overrideBuiltin } from '../builtins.ts';
 import { installBuffers } from './buffers.ts';
-import { installSeededCrypto, subtleMethods } from './crypto.ts';
 import { currentLocale, installDates, installLocale, installTemporal } from './dates.ts';
-import { setGzipSystem, type ZlibBinding } from './gzip.ts';
 import { installPerformance } from './performance.ts';
-import { installSerialization } from './serialization.ts';
 import { installUtil } from './util.ts';
 import { installWeakReferences, withoutGc } from './weak_references.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
-import { fillRandom, randomFraction, randomInteger, randomUuid } from '../../standard_globals.ts';
-import { addressOf } from '../../../world/dns.ts';
+import { fillRandom, randomFraction, randomUuid } from '../../standard_globals.ts';
+import { msg } from '../../../base/message.ts';
+import {
+  type CryptoHost,
+  seedCryptoClasses,
+  seedCryptoFunctions,
+  seedWebCrypto,
+} from '../../javascript/crypto.ts';
+import { heapFunctions, osFunctions } from '../../javascript/machine.ts';
+import { toCanonicalForm } from '../../javascript/serialization.ts';
+import { compressInTurns, gzipAsOnUnix, type ZlibBinding } from '../../javascript/zlib.ts';
 
 const fraction = (): number => {
   const random = currentOrNone()?.random;
   return random === undefined ? 0.5 : randomFraction(random);
 };
 
-const fill = (target: ArrayBuffer | ArrayBufferView, offset?: number, size?: number): unknown =>
-  fillRandom(current().random, target, offset, size);
+const callCountOf = () => ({ count: 0 });
 
-const uuid = (version: 4 | 7): string => randomUuid(current().random, version === 7 ? Date.now() : undefined);
+const cryptoHost: CryptoHost = {
+  replace,
+  random: () => current().random,
+  nextStream: () => current().random.fork(`crypto/${current().own(callCountOf).count++}`),
+  later: (job) => current().later(job),
+  // detcd also shows the warning when two runs diverge.
+  onUnseeded(api) {
+    const message = msg(
+      'node/unseeded',
+      "{api} uses OpenSSL's random number generator here, which the seed does not control",
+      { api },
+    );
+    current().system.send.warn(message, locationOf());
+  },
+};
 
-/**
- * Wraps `make` so that it returns its result, or passes it to a callback if the last argument is a function.
- */
-function syncOrCallback(make: (...args: never[]) => unknown): Callback {
-  return (...args: unknown[]) => {
-    if (typeof args.at(-1) !== 'function') return make(...(args as never[]));
-    const result = make(...(args.slice(0, -1) as never[]));
-    return current().later(() => (args.at(-1) as Callback)(null, result));
-  };
-}
+/** The holder of the methods of `crypto.subtle`. */
+const subtleMethods = Object.getPrototypeOf(crypto.subtle) as object;
 
+/** Call it before Web Crypto is made to wait for virtual time. */
 function installRandom(): void {
   replace(Math, 'random', () => fraction);
-  replace(crypto, 'randomBytes', () => syncOrCallback((size: number) => fill(Buffer.alloc(size))));
-  // The real functions check the arguments. A range beyond a pooled Buffer would overwrite its neighbours.
-  const { randomFillSync } = crypto;
-  const checkedFill = (...args: [Uint8Array, number?, number?]) => (randomFillSync(...args), fill(...args));
-  for (const name of ['randomFill', 'randomFillSync'])
-    replace(crypto, name, () => syncOrCallback(checkedFill));
-  replace(crypto, 'randomInt', (real) =>
-    syncOrCallback((first: number, second?: number) => {
-      // Call the real function only to validate the arguments.
-      real(first, second);
-      return randomInteger(current().random, first, second);
-    }),
-  );
+  seedCryptoFunctions(cryptoHost, crypto);
+  seedCryptoClasses(cryptoHost);
+  seedWebCrypto(cryptoHost, crypto.subtle, subtleMethods);
   const webCrypto = Object.getPrototypeOf(crypto.webcrypto) as object;
-  for (const holder of [crypto, webCrypto]) replace(holder, 'randomUUID', () => () => uuid(4));
-  replace(crypto, 'randomUUIDv7', () => () => uuid(7));
+  // `URL.createObjectURL` calls the internal one.
+  for (const holder of [webCrypto, requireInternal('internal/crypto/random') as object])
+    replace(holder, 'randomUUID', () => () => randomUuid(current().random));
   replace(
     webCrypto,
     'getRandomValues',
-    (real) => (target: ArrayBufferView) => (real.call(crypto.webcrypto, target), fill(target)),
+    (real) => (target: ArrayBufferView) => (
+      real.call(crypto.webcrypto, target),
+      fillRandom(current().random, target)
+    ),
   );
-  for (const name of ['pseudoRandomBytes', 'prng', 'rng'])
-    replace(crypto, name, () => crypto.randomBytes as Callback);
   overrideBuiltin('crypto', () => ({
     getRandomValues: crypto.webcrypto.getRandomValues.bind(crypto.webcrypto),
   }));
-  // `URL.createObjectURL` calls this one.
-  replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => () => uuid(4));
 }
 
 /** Gives a `vm` context the simulated clock, randomness and waits before its first script runs. */
@@ -138,9 +142,6 @@ function installContexts(): void {
   );
 }
 
-/** The number for Unix in a gzip header. */
-const gzipUnix = 3;
-
 function installThreadPool(): void {
   const keyAgreements = ['diffieHellman', 'encapsulate', 'decapsulate'];
   for (const name of ['pbkdf2', 'scrypt', 'hkdf', 'argon2', 'verify', 'checkPrime', ...keyAgreements]) {
@@ -166,41 +167,10 @@ function installThreadPool(): void {
     );
   for (const name of ['Gzip', 'BrotliCompress', 'BrotliDecompress', 'ZstdCompress', 'ZstdDecompress']) {
     const sample = (Reflect.get(zlib, `create${name}`) as () => { _handle: object })();
-    compressInTurns(Object.getPrototypeOf(sample._handle));
+    compressInTurns(Object.getPrototypeOf(sample._handle), replace, (job) => current().later(job));
   }
-  if (zlib.gzipSync('')[9] !== gzipUnix) setGzipSystem(internalBinding('zlib') as ZlibBinding, gzipUnix);
+  gzipAsOnUnix(internalBinding('zlib') as ZlibBinding);
   installWebAssembly(globalThis);
-}
-
-/**
- * Makes a zlib stream compress synchronously, and then call back after a virtual delay that the seed
- * determines. `handles` is the prototype of one compression format's native handles, whose `init` receives
- * the completion callback.
- */
-function compressInTurns(handles: object): void {
-  const done = Symbol('done');
-  interface Handle {
-    [done]: Callback;
-    writeSync: Callback;
-  }
-  replace(
-    handles,
-    'init',
-    (init) =>
-      function (this: Handle, ...args: unknown[]) {
-        this[done] = args.find((each) => typeof each === 'function') as Callback;
-        return init.apply(this, args);
-      },
-  );
-  replace(
-    handles,
-    'write',
-    () =>
-      function (this: Handle, ...args: unknown[]) {
-        this.writeSync(...args);
-        current().later(() => this[done]());
-      },
-  );
 }
 
 /** Node's type definitions lack WebAssembly. */
@@ -239,56 +209,13 @@ function installWebAssembly(global: object): void {
 
 /** Makes every machine report the same small Linux host. */
 function installMachine(): void {
-  const card = (address: string, internal: boolean) => [
-    {
-      address,
-      netmask: '255.0.0.0',
-      family: 'IPv4',
-      mac: '00:00:00:00:00:00',
-      internal,
-      cidr: `${address}/8`,
-    },
-  ];
-  const heap = Object.fromEntries(Object.keys(v8.getHeapStatistics()).map((name) => [name, 2 ** 25]));
-  const code = Object.fromEntries(Object.keys(v8.getHeapCodeStatistics()).map((name) => [name, 2 ** 20]));
-  replaceMembers(v8, {
-    getHeapStatistics: () => ({ ...heap, heap_size_limit: 2 ** 31 }),
-    getHeapSpaceStatistics: () => [],
-    getHeapCodeStatistics: () => code,
+  replaceMembers(v8, heapFunctions());
+  const host = osFunctions({
+    name: () => currentOrNone()?.name ?? '',
+    number: () => current().spec.machine,
+    nowNs: () => current().nowNs,
+    variable: (name) => currentOrNone()?.api.env?.[name],
   });
-  if ('getCppHeapStatistics' in v8)
-    replace(v8, 'getCppHeapStatistics', () => (level = 'detailed') => ({
-      committed_size_bytes: 0,
-      resident_size_bytes: 0,
-      used_size_bytes: 0,
-      space_statistics: [],
-      type_names: [],
-      detail_level: level,
-    }));
-  const variable = (name: string): string | undefined => currentOrNone()?.api.env?.[name];
-  const host = {
-    hostname: () => currentOrNone()?.name ?? '',
-    uptime: () => current().nowNs / 1e9,
-    networkInterfaces: () => ({
-      lo: card('127.0.0.1', true),
-      eth0: card(addressOf(current().spec.machine), false),
-    }),
-    cpus: () => [{ model: 'simulated', speed: 1000, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } }],
-    userInfo: () => ({ uid: 1000, gid: 1000, username: 'node', homedir: '/home', shell: null }),
-    availableParallelism: () => 1,
-    loadavg: () => [0, 0, 0],
-    totalmem: () => 2 ** 32,
-    freemem: () => 2 ** 31,
-    tmpdir: () =>
-      (variable('TMPDIR') || variable('TMP') || variable('TEMP') || '/tmp').replace(/(?<=.)\/$/, ''),
-    homedir: () => variable('HOME') ?? '/home',
-    platform: () => 'linux',
-    type: () => 'Linux',
-    release: () => '6.1.0',
-    arch: () => 'x64',
-    machine: () => 'x86_64',
-    version: () => '#1 SMP',
-  };
   // Node lets most of these stand for their result, as in `${os.hostname}`.
   for (const [name, get] of Object.entries(host))
     replace(os, name, (real) => {
@@ -332,11 +259,23 @@ function stampWithMachinesTime(): void {
   replaceMembers(buffers, { File });
 }
 
+function installSerialization(): void {
+  replace(
+    v8.Serializer.prototype,
+    'releaseBuffer',
+    (release) =>
+      function (this: object) {
+        const bytes = release.call(this) as Buffer;
+        // The runtime's own caches need no particular form.
+        return currentOrNone() === null ? bytes : toCanonicalForm(bytes);
+      },
+  );
+}
+
 export function installDeterministicApis(): void {
   stampWithMachinesTime();
-  installSeededCrypto();
-  installThreadPool();
   installRandom();
+  installThreadPool();
   installContexts();
   installBuffers();
   installPerformance();

@@ -8,8 +8,6 @@
  *
  * So the output is rewritten to the first form of each. Every deserializer reads both.
  */
-import v8 from 'node:v8';
-import { currentOrNone, replace } from '../process.ts';
 
 const simpleTags = '-_0TFyx';
 /** The tags that are followed by a varint: integers and references. */
@@ -143,22 +141,12 @@ class Rewriter {
   }
 }
 
-/** Makes `v8.serialize` and the classes behind it write one form of each value. */
-export function installSerialization(): void {
-  replace(
-    v8.Serializer.prototype,
-    'releaseBuffer',
-    (release) =>
-      function (this: object) {
-        const bytes = release.call(this) as Buffer;
-        // The runtime's own caches need no particular form.
-        if (currentOrNone() === null) return bytes;
-        try {
-          return new Rewriter(bytes).run();
-        } catch (error) {
-          if (error instanceof UnknownFormat) return bytes;
-          throw error;
-        }
-      },
-  );
+/** Rewrites what a `Serializer`'s `releaseBuffer` has returned. */
+export function toCanonicalForm(bytes: Buffer): Buffer {
+  try {
+    return new Rewriter(bytes).run();
+  } catch (error) {
+    if (error instanceof UnknownFormat) return bytes;
+    throw error;
+  }
 }

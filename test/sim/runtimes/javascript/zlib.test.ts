@@ -1,6 +1,6 @@
 import { deflateSync, gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
-import { setGzipSystem, type ZlibBinding } from '../../../../../sim/runtimes/node/determinism/gzip.ts';
+import { setGzipSystem, type ZlibBinding } from '../../../../sim/runtimes/javascript/zlib.ts';
 
 it("gzip's header names the given system, and nothing else changes", () => {
   const binding = (Reflect.get(process, 'binding') as (name: string) => ZlibBinding)('zlib');
