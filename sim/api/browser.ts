@@ -53,6 +53,7 @@ export {
   type StubResponse,
 } from '../services/http_stub/service.ts';
 export type { HistoryEntry } from '../run/scenario/history_entry.ts';
+export type { OnlyNewOption } from '../run/world/read_cursors.ts';
 export type { InjectedFault, Measurement, OperationFilter } from '../trace/availability.ts';
 export type { RunSummary, RunWarning } from '../trace/run_info.ts';
 export type { FailurePattern, KnownFailure } from '../trace/known_failure.ts';

@@ -57,8 +57,9 @@ export function checkRun(run: RunParts): RunInfo {
   const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
   checkIdleness(run);
   const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
-  const modelReport = checkModel(scenario, run.clients);
   const finalReport = checkFinalState(world, scenario, state, objectives);
+  // The model gets the original requests and responses, and may change them. `check` has copied them by now.
+  const modelReport = checkModel(scenario, run.clients);
   const { metrics, error: metricsError } = objectives.metricsOf(scenario, state);
   run.evaluateGoals();
   const exercised = checkDataAccess(run);

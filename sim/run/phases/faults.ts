@@ -66,14 +66,16 @@ export function startFaults(run: RunParts): void {
   }
   if (run.hasBootFailed) return world.endFaultsEarly();
   run.injector.isSuspended = false;
-  for (const [name, holds] of Object.entries(request.scenario.always ?? {}))
+  for (const [name, holds] of Object.entries(request.scenario.always ?? {})) {
+    const state = run.createWatchedState();
     watchInvariant(world, {
       id: `always/${name}`,
       name,
       scope: 'scenario',
       guarantee: 'It holds after every event.',
-      check: () => holds(run.state),
+      check: () => holds(state),
     });
+  }
   if (run.goals.length > 0) world.observe(() => world.isOver || run.evaluateGoals());
   if (request.faultSchedule === undefined) startNemesis(run);
   world.measured.fromNs = world.scheduler.nowNs;

@@ -27,6 +27,7 @@ import { checkRequest, injectsFaults, type RunRequest, worldSeedOf } from './req
 import { withoutCombinations } from '../scenario/deployment.ts';
 import { layoutOf, type ServiceGroup } from '../scenario/layout.ts';
 import type { ScenarioOrigin } from '../scenario/origin.ts';
+import { logsOptions, type OnlyNewOption, ReadCursors } from '../world/read_cursors.ts';
 import type { RunState } from '../scenario/scenario.ts';
 import { type CheckReport, instanceSchema, type ServiceInstance } from '../scenario/service.ts';
 import { KnownFailures } from '../verdict/known_failures.ts';
@@ -86,7 +87,11 @@ export class RunParts {
   /** The traffic until the workload ended. */
   loadedTraffic: TrafficSample | undefined;
   /** The coverage goals that have a predicate. */
-  readonly goals: readonly { readonly goal: string; holds(this: void, state: RunState): unknown }[];
+  readonly goals: readonly {
+    readonly goal: string;
+    readonly state: RunState;
+    holds(this: void, state: RunState): unknown;
+  }[];
   /** Undefined if a service provides the clients. */
   readonly requests: OpenRequests | undefined;
   private readonly findBaseline: BaselineFinder;
@@ -233,7 +238,7 @@ export class RunParts {
     this.state = this.createState();
     for (const goal of Object.keys(scenario.sometimes ?? {})) world.declareGoal(goal);
     this.goals = Object.entries(scenario.sometimes ?? {}).flatMap(([goal, holds]) =>
-      holds === 'reported' ? [] : { goal, holds },
+      holds === 'reported' ? [] : { goal, holds, state: this.createWatchedState() },
     );
     for (const { instance } of this.services)
       for (const each of instance.invariants ?? []) watchInvariant(world, each);
@@ -262,8 +267,10 @@ export class RunParts {
 
   /** Marks the coverage goals whose predicates hold now. */
   evaluateGoals(): void {
-    const { world, state } = this;
-    for (const { goal, holds } of this.goals)
+    const { world } = this;
+    // The recorder keeps only the reads of a failing property.
+    if (world.recorder !== null) world.recorder.reads = [];
+    for (const { goal, holds, state } of this.goals)
       if (!world.reachedGoals.has(goal) && holds(state) === true) world.reached(goal);
   }
 
@@ -346,7 +353,12 @@ export class RunParts {
     };
   }
 
-  private createState(): RunState {
+  /** Returns the state for one property that runs after every event. It knows what that has read. */
+  createWatchedState(): RunState {
+    return this.createState(new ReadCursors(this.world.scheduler));
+  }
+
+  private createState(cursors?: ReadCursors): RunState {
     const { world, clients, options, workloadPhases, history } = this;
     const [woundDown, summarize] = [() => this.woundDown, () => this.summarize()];
     const services = {};
@@ -359,16 +371,19 @@ export class RunParts {
       exits: world.exits,
       shutdowns: world.shutdowns,
       clients: options.clients,
-      logs(topic: unknown = '') {
+      logs(topic: unknown = '', given?: OnlyNewOption) {
         if (typeof topic !== 'string')
           throw new UsageError(
             `logs(${String(topic)}): expected a string, the start of a message. To match a pattern, use logs().filter(({ text }) => PATTERN.test(text)).`,
           );
         world.recorder?.reads.push({ topic });
-        return world.logs.find(topic);
+        // `topics.flatMap(logs)` passes an index.
+        const isGiven = given !== undefined && typeof given !== 'number';
+        const onlyNew = isGiven && checkInput(logsOptions, given, 'logs()').onlyNew === true;
+        return world.logs.find(topic, onlyNew ? cursors : undefined);
       },
       file: (machine, path) => readFile(world, machine, path),
-      history: ((filter) => history.read(filter)) as RunState['history'],
+      history: ((filter) => history.read(filter, cursors)) as RunState['history'],
       get faults() {
         return history.faults;
       },

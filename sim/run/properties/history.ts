@@ -1,6 +1,7 @@
 /**
  * Gives a scenario's properties the workload's operations and the run's faults, and selects operations by the
- * filter that `history()` and `measure()` share. It builds nothing until a property reads it.
+ * filter that `history()` and `measure()` share. It builds nothing until a property reads it. An invariant
+ * reads after every event, so a read costs only the operations that have changed, and a copy of its result.
  *
  * An operation is `during` a fault if it began while the fault lasted, unless it succeeded only afterwards:
  *
@@ -25,18 +26,17 @@ import { createNamer, type OperationNamer } from '../activity/operation_kinds.ts
 import type { FaultInjector } from '../machines/fault_injector.ts';
 import type { HistoryEntry } from '../scenario/history_entry.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
-import type { ClientPool } from '../workload/clients.ts';
+import type { ClientPool, OperationDetails } from '../workload/clients.ts';
+import { frozenCopy } from '../world/frozen_copy.ts';
+import type { OnlyNewOption, ReadCursors } from '../world/read_cursors.ts';
 import type { World } from '../world/world.ts';
 import { listInjectedFaults } from './injected_faults.ts';
+import { type Row, Selection } from './selection.ts';
 
 type HistorySource = Pick<ClientPool<unknown>, 'history' | 'detailsAt' | 'kinds'>;
 
-/** An entry with what only filters and citations need. */
-interface Row {
-  readonly entry: HistoryEntry;
-  /** The values of `OperationFilter.kind` that select it. */
-  readonly kinds: readonly string[];
-}
+type Caller = 'history' | 'measure';
+type HistoryFilter = OperationFilter & OnlyNewOption;
 
 const phases = ['setup', 'faults', 'recovery', 'finalReads'] as const satisfies readonly OperationPhase[];
 /** The events that can begin or end a fault. */
@@ -51,15 +51,18 @@ export class History {
   private readonly clients: HistorySource;
   private readonly injector: FaultInjector;
   private readonly scenario: CompleteScenario;
-  /** In the order of `ClientPool.history`. */
-  private rows: Row[] = [];
-  /** The positions of the rows that are pending. */
+  /** In the order of `ClientPool.history`. A row's `version` lists the facts that can change. */
+  private readonly rows: (Row & { readonly version: string })[] = [];
+  /** The position of each row that was added or replaced, in that order. */
+  private readonly changes: number[] = [];
+  /** The positions of the rows that may change. */
   private readonly pending = new Set<number>();
   /** By operation id: the events of its invocation and its return. */
   private readonly events = new Map<number, number[]>();
   private readonly handedOut = new WeakSet<object>();
-  /** By filter. An invariant reads the history after every event, but few events change it. */
-  private readonly selections = new Map<string, readonly HistoryEntry[]>();
+  /** By the fields of a filter that are no times. */
+  private readonly selections = new Map<string, Selection>();
+  private filterSchemas: Record<Caller, z.ZodType> | undefined;
   private namer: { readonly name: OperationNamer; readonly sampleSize: number } | undefined;
   private knownFaults: readonly InjectedFault[] | undefined;
   private eventCount = 0;
@@ -77,20 +80,22 @@ export class History {
   /** See `RunState.faults`. */
   get faults(): readonly InjectedFault[] {
     this.catchUp();
-    return (this.knownFaults ??= listInjectedFaults(this.world, this.injector, this.scenario.links));
+    return (this.knownFaults ??= frozenCopy(
+      listInjectedFaults(this.world, this.injector, this.scenario.links),
+    ));
   }
 
-  /** See `RunState.history`. */
-  read(filter: OperationFilter = {}): HistoryEntry[] {
+  /** See `RunState.history`. Without `cursors`, every operation is new. */
+  read(filter: HistoryFilter = {}, cursors?: ReadCursors): HistoryEntry[] {
     const { recorder, isOver } = this.world;
-    const entries = this.select(filter, 'history');
-    if (recorder === null) return [...entries];
+    const entries = this.select(filter, 'history', cursors);
+    if (recorder === null) return entries;
     // An invariant held until the latest change. A loop in `check` stops at the operation that fails it.
-    const read = { operations: entries, suspect: isOver ? undefined : this.lastChangedId };
+    const read = { operations: entries.slice(), suspect: isOver ? undefined : this.lastChangedId };
     recorder.reads.push(read);
-    if (!isOver) return [...entries];
+    if (!isOver) return entries;
     // The entries themselves must be those of a run without a recorder, as a property may compare them.
-    return Object.defineProperty([...entries], Symbol.iterator, {
+    return Object.defineProperty(entries, Symbol.iterator, {
       *value(this: HistoryEntry[]) {
         for (const entry of this.values()) {
           read.suspect = entry.id;
@@ -100,38 +105,49 @@ export class History {
     });
   }
 
-  /** Returns the operations that match. Throws UsageError, which names `caller`, for an invalid filter. */
-  select(filter: OperationFilter, caller: string): readonly HistoryEntry[] {
+  /** Returns a new list of the operations that match. Throws UsageError for an invalid filter. */
+  select(filter: HistoryFilter, caller: Caller, cursors?: ReadCursors): HistoryEntry[] {
+    this.checkFilter(filter, caller);
     const rows = this.currentRows();
-    return this.selections.getOrInsertComputed(literal(filter) + String(hasDuring(filter)), () => {
-      this.checkFilter(filter, caller);
-      const { kind, client, phase, fromMs = 0, toMs = Infinity } = filter;
-      const machines = filter.machine === undefined ? undefined : this.machinesOf(filter.machine, caller);
-      const faults = this.faultsOf(filter);
-      const isSelected = ({ entry, kinds }: Row): boolean =>
+    const { kind, client, phase, machine, during, fromMs = 0, toMs = Infinity } = filter;
+    const key = JSON.stringify([kind, client, phase, machine]);
+    const selection = this.selections.getOrInsertComputed(key, () => this.createSelection(filter, caller));
+    const faults = this.faultsOf(filter);
+    const isInTime = (entry: HistoryEntry): boolean =>
+      entry.startMs >= fromMs &&
+      entry.startMs < toMs &&
+      (faults === undefined || faults.some((fault) => isDuring(entry, fault)));
+    if (filter.onlyNew === true && cursors !== undefined) {
+      // A fault stays the same one when it gets its end.
+      const fault = typeof during === 'object' ? [during.fromMs, (during as InjectedFault).text] : during;
+      const call = `history ${key} ${fromMs} ${toMs} ${hasDuring(filter)} ${String(fault)}`;
+      return [...new Set(cursors.newItemsOf(call, this.changes))]
+        .sort((a, b) => a - b)
+        .map((position) => rows[position] as Row)
+        .filter((row) => selection.accepts(row) && isInTime(row.entry))
+        .map(({ entry }) => entry);
+    }
+    selection.update(rows, this.changes);
+    if (faults === undefined) return selection.between(fromMs, toMs);
+    const firstMs = Math.min(...faults.map((each) => each.fromMs));
+    const lastMs = Math.max(...faults.map((each) => each.toMs));
+    return selection.between(Math.max(fromMs, firstMs), Math.min(toMs, lastMs)).filter(isInTime);
+  }
+
+  private createSelection({ kind, client, phase, machine }: OperationFilter, caller: Caller): Selection {
+    const machines = machine === undefined ? undefined : this.machinesOf(machine, caller);
+    return new Selection(
+      ({ entry, kinds }) =>
         (kind === undefined || kinds.includes(kind)) &&
         (client ?? entry.client) === entry.client &&
         (phase ?? entry.phase) === entry.phase &&
-        entry.startMs >= fromMs &&
-        entry.startMs < toMs &&
-        (machines === undefined || machines.some((name) => name === entry.machine)) &&
-        (faults === undefined || faults.some((fault) => isDuring(entry, fault)));
-      return rows.filter(isSelected).map(({ entry }) => entry);
-    });
+        (machines === undefined || machines.some((name) => name === entry.machine)),
+    );
   }
 
   /** Throws UsageError if the argument of `caller` is no valid filter. */
-  checkFilter(filter: OperationFilter, caller: string): void {
-    const shape = {
-      kind: z.string(),
-      client: wholeNumber(1, this.world.sizes.clients),
-      machine: z.union([z.string(), wholeNumber(1, this.world.sizes.machines)]),
-      phase: z.enum(phases),
-      during: z.union([z.string(), aFault], "a family such as 'partition', or one of `faults`"),
-      fromMs: aTime,
-      toMs: z.union([aTime, z.literal(Infinity)]),
-    };
-    checkInput(z.strictObject(shape).partial(), filter, `${caller}()`);
+  checkFilter(filter: OperationFilter, caller: Caller): void {
+    checkInput((this.filterSchemas ??= filterSchemasOf(this.world.sizes))[caller], filter, `${caller}()`);
     const { during, fromMs = 0, toMs = Infinity } = filter;
     if (fromMs >= toMs)
       throw new UsageError(`${caller}(${literal(filter)}): expected \`toMs\` to be later than \`fromMs\`.`);
@@ -217,7 +233,6 @@ export class History {
       hasOperations = true;
     }
     if (hasFaults) this.knownFaults = undefined;
-    if (hasFaults || hasOperations) this.selections.clear();
     this.areRowsStale ||= hasOperations;
   }
 
@@ -231,30 +246,44 @@ export class History {
     // doubled.
     if (this.namer === undefined || world.isOver || operations.length >= 2 * this.namer.sampleSize) {
       this.namer = { name: createNamer(operations, this.scenario, world), sampleSize: operations.length };
-      this.rows = [];
-      pending.clear();
+      for (const position of this.rows.keys()) pending.add(position);
     }
     const { rows, namer } = this;
     const poolKinds = clients.kinds?.();
     for (let position = rows.length; position < operations.length; position++) pending.add(position);
     for (const position of pending) {
       const operation = operations[position] as Operation<unknown, unknown>;
-      const known = poolKinds?.get(operation.id) ?? clients.detailsAt?.(position).kinds;
-      rows[position] = this.createRow(operation, position, namer.name(operation.input, known));
+      const details = clients.detailsAt?.(position);
+      const kinds = namer.name(operation.input, poolKinds?.get(operation.id) ?? details?.kinds);
+      const phase = this.phaseOf(operation, details);
+      const version = [
+        operation.returnNs,
+        details?.server,
+        this.events.has(operation.id),
+        phase,
+        kinds,
+      ].join();
       if (operation.returnNs !== null) pending.delete(position);
+      if (rows[position]?.version === version) continue;
+      rows[position] = { entry: this.createEntry(operation, kinds, details), kinds, version };
+      this.changes.push(position);
     }
     return rows;
   }
 
-  private createRow(operation: Operation<unknown, unknown>, position: number, kinds: readonly string[]): Row {
+  private phaseOf({ callNs }: Operation<unknown, unknown>, details?: OperationDetails): OperationPhase {
+    const { phase = 'workload' } = details ?? {};
+    return phase !== 'workload' ? phase : callNs < this.world.faultsEndNs ? 'faults' : 'recovery';
+  }
+
+  private createEntry(
+    operation: Operation<unknown, unknown>,
+    kinds: readonly string[],
+    details?: OperationDetails,
+  ): HistoryEntry {
     const { id, input, outcome, callNs, returnNs } = operation;
-    const { trace, sizes, faultsEndNs } = this.world;
-    const {
-      server = 0,
-      phase = 'workload',
-      error = 'no response',
-      copyOf = (message: unknown): unknown => message,
-    } = this.clients.detailsAt?.(position) ?? {};
+    const { trace, sizes } = this.world;
+    const { server = 0, error = 'no response' } = details ?? {};
     const [invoke] = this.events.get(id) ?? [];
     const client =
       invoke === undefined ? operation.process : (trace.lanes[invoke] as number) - sizes.machines;
@@ -266,23 +295,36 @@ export class History {
         : describeInvocation(JSON.parse(trace.text(invoke, argument('invoke', 'text'))) as Invocation);
     const result =
       outcome.status === 'ok'
-        ? { status: outcome.status, response: copyOf(outcome.output) }
+        ? { status: outcome.status, response: frozenCopy(outcome.output) }
         : { status: returnNs === null ? ('pending' as const) : outcome.status, error };
     const entry: HistoryEntry = {
       id,
       client,
       kind,
-      request: copyOf(input),
+      request: frozenCopy(input),
       ...result,
       machine,
-      phase: phase !== 'workload' ? phase : callNs < faultsEndNs ? 'faults' : 'recovery',
+      phase: this.phaseOf(operation, details),
       startMs: callNs / nsPerMs,
       endMs: (returnNs ?? Infinity) / nsPerMs,
       text: `c${client}${machine === null ? '' : ` -> ${machine}`} ${operationLabel(label)}: ${result.status}${result.status === 'ok' ? '' : ` (${error})`}`,
     };
     this.handedOut.add(entry);
-    return { entry, kinds };
+    return Object.freeze(entry);
   }
+}
+
+function filterSchemasOf({ clients, machines }: World['sizes']): Record<Caller, z.ZodType> {
+  const measure = z.strictObject({
+    kind: z.string(),
+    client: wholeNumber(1, clients),
+    machine: z.union([z.string(), wholeNumber(1, machines)]),
+    phase: z.enum(phases),
+    during: z.union([z.string(), aFault], "a family such as 'partition', or one of `faults`"),
+    fromMs: aTime,
+    toMs: z.union([aTime, z.literal(Infinity)]),
+  });
+  return { measure: measure.partial(), history: measure.extend({ onlyNew: z.boolean() }).partial() };
 }
 
 const hasDuring = (filter: OperationFilter): boolean => 'during' in Object(filter);

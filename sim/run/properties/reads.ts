@@ -227,8 +227,8 @@ class PropertyReads {
     );
     const replaced: Partial<RunState> = {
       services,
-      logs: (topic) =>
-        this.recordAndReturn(callText('logs', [topic]), state.logs(topic), {
+      logs: (topic, options) =>
+        this.recordAndReturn(callText('logs', [topic]), state.logs(topic, options), {
           topic: topic ?? wholeLog,
           isUnfiltered: !topic,
         }),

@@ -12,6 +12,7 @@ import type { Script } from '../../world/script.ts';
 import type { HistoryEntry } from './history_entry.ts';
 import type { Client } from '../workload/clients.ts';
 import type { InputArbitrary } from '../workload/input.ts';
+import type { OnlyNewOption } from '../world/read_cursors.ts';
 import type { LogRecord } from '../world/logs.ts';
 import type { AnyService, Finding, Service } from './service.ts';
 import type { WorkloadProgram } from '../workload/workload_program.ts';
@@ -295,9 +296,9 @@ export interface WorkloadRecord {
   /**
    * Returns the lines of programs and clients whose message starts with `topic`. Colours, timestamps, levels
    * and `[prefixes]` are skipped, and the message of a JSON line is its `msg`, `message` or `event`. Without
-   * a topic, returns all lines.
+   * a topic, returns all lines. The records are immutable.
    */
-  readonly logs: (topic?: string) => LogRecord[];
+  readonly logs: (topic?: string, options?: OnlyNewOption) => LogRecord[];
   /** The number of workload clients. */
   readonly clients: number;
   /** The virtual time at which all faults were healed, in nanoseconds. Infinity until then. */
@@ -324,10 +325,10 @@ export interface RunState<Of extends Machines = Machines, Input = unknown>
   readonly file: (machine: string, path: string) => string | null;
   /**
    * Returns the clients' operations so far that match the filter, in the order of their starts. `none` shows
-   * those that it is given. Throws UsageError for an invalid filter.
+   * those that it is given. They are immutable. Throws UsageError for an invalid filter.
    */
   readonly history: <Kind extends string = string>(
-    filter?: OperationFilter & { readonly kind?: Kind },
+    filter?: OperationFilter & OnlyNewOption & { readonly kind?: Kind },
   ) => EntryOfKind<HistoryEntryOf<Of>, Kind>[];
   /** The faults so far, in the order of their injection. */
   readonly faults: readonly InjectedFault[];

@@ -112,8 +112,6 @@ export interface OperationDetails {
   readonly kinds?: readonly string[];
   /** False if it neither reads nor changes the data that a model is about. */
   readonly touchesData?: boolean;
-  /** Copies its request or its response for a property, if a checker reads the original. */
-  readonly copyOf?: (message: unknown) => unknown;
 }
 
 /** Runs the workload. A service that has its own client protocol implements this. */

@@ -1,6 +1,8 @@
 /** The lines that processes and clients log, indexed by topic for properties and checks. */
 import { nsPerMs } from '../../../core/limits.ts';
 import { type LogEntry, parseLogLine, withoutColours } from '../../trace/log_formats.ts';
+import { frozenCopy } from './frozen_copy.ts';
+import type { ReadCursors } from './read_cursors.ts';
 
 /** A logged line, with the fields of the object that was logged or of the line's JSON. */
 export interface LogRecord {
@@ -45,8 +47,8 @@ export class Logs {
     this.lines.push(line);
   }
 
-  /** See `RunState.logs`. */
-  find(topic = ''): LogRecord[] {
+  /** See `RunState.logs`. With `cursors`, it returns only the new lines. */
+  find(topic = '', cursors?: ReadCursors): LogRecord[] {
     const index = this.topics.getOrInsertComputed(topic, () => ({ scanned: 0, found: [] }));
     const matches = (text: string): boolean =>
       text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
@@ -54,7 +56,7 @@ export class Logs {
       const { headings, record } = this.entryAt(index.scanned);
       if (topic === '' || headings.some(matches)) index.found.push(record);
     }
-    const records = [...index.found];
+    const records = cursors?.newItemsOf(`logs ${topic}`, index.found) ?? index.found.slice();
     this.lastFound = { records, length: records.length };
     return records;
   }
@@ -109,13 +111,13 @@ export class Logs {
       data === undefined
         ? parseLogLine(text, fields, following)
         : { fields: data as LogEntry['fields'], headings: [text], message: text };
-    const record = {
+    const record = frozenCopy({
       machine,
       ...(process !== undefined && { process }),
       atMs: atNs / nsPerMs,
       text,
       ...entry.fields,
-    };
+    });
     return (this.entries[at] = { ...entry, record });
   }
 }

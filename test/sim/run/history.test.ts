@@ -248,8 +248,8 @@ describe('history', { tags: 'slow' }, () => {
     expect(info.explanation?.steps.length).toBeGreaterThan(0);
   });
 
-  it("lets an invariant sort a response without misleading etcd's checker", () => {
-    const result = runOn({
+  it("refuses an invariant that reorders one of etcd's responses", () => {
+    const fields: OnEtcd = {
       nemesis: noFaults,
       clients: 1,
       *workload(client) {
@@ -262,8 +262,8 @@ describe('history', { tags: 'slow' }, () => {
             ({ response }) => (response?.kvs as unknown[] | undefined)?.reverse() ?? true,
           ),
       },
-    });
-    expect(problemsOf(result)).toEqual([]);
+    };
+    expect(() => runOn(fields)).toThrow('reverse() on recorded data');
   });
 
   it('marks the faults of the recovery phase', () => {

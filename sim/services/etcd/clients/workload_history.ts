@@ -120,21 +120,11 @@ export class WorkloadHistory {
       server,
       phase,
       origin,
-      copyOf,
       kinds: [kind, ...(kind === 'compareAndSwap' ? ['txn'] : []), ...access],
       touchesData: isRequestOp(request) || request.kind.startsWith('lease_'),
       ...(outcome !== null && outcome.status !== 'ok' && { error: outcome.message }),
     };
   }
-}
-
-/** A property may sort or change what it reads, and etcd's checkers read the originals. */
-function copyOf<Part>(part: Part): Part {
-  if (Array.isArray(part)) return part.map(copyOf) as Part;
-  if (typeof part !== 'object' || part === null) return part;
-  const fields = Object.getOwnPropertyDescriptors(part as object);
-  for (const field of Object.values(fields)) if ('value' in field) field.value = copyOf(field.value);
-  return Object.create(Object.getPrototypeOf(part), fields) as Part;
 }
 
 /** Bytes that are no valid UTF-8 stay as they are, so that different ones do not become equal. */

@@ -1,0 +1,52 @@
+/** Keeps the operations that match a filter up to date, at a cost in proportion to those that change. */
+import type { HistoryEntry } from '../scenario/history_entry.ts';
+
+/** A history entry with the values of `OperationFilter.kind` that select it. */
+export interface Row {
+  readonly entry: HistoryEntry;
+  readonly kinds: readonly string[];
+}
+
+/** The rows that a predicate accepts, in the order of their starts. */
+export class Selection {
+  readonly accepts: (row: Row) => boolean;
+  private readonly entries: HistoryEntry[] = [];
+  /** The position of each of the `entries` among all rows. */
+  private readonly positions: number[] = [];
+  private appliedCount = 0;
+
+  constructor(accepts: (row: Row) => boolean) {
+    this.accepts = accepts;
+  }
+
+  /** `changes` only grows. It has the position of each row that was added or replaced. */
+  update(rows: readonly Row[], changes: readonly number[]): void {
+    const { entries, positions } = this;
+    for (; this.appliedCount < changes.length; this.appliedCount++) {
+      const position = changes[this.appliedCount] as number;
+      const row = rows[position] as Row;
+      const at = countWhile(positions, (each) => each < position);
+      const replacedCount = positions[at] === position ? 1 : 0;
+      const isAccepted = this.accepts(row);
+      entries.splice(at, replacedCount, ...(isAccepted ? [row.entry] : []));
+      positions.splice(at, replacedCount, ...(isAccepted ? [position] : []));
+    }
+  }
+
+  /** Returns a new list of the entries that started at `fromMs` or later, and before `toMs`. */
+  between(fromMs: number, toMs: number): HistoryEntry[] {
+    const countBefore = (ms: number): number => countWhile(this.entries, ({ startMs }) => startMs < ms);
+    return this.entries.slice(countBefore(fromMs), countBefore(toMs));
+  }
+}
+
+/** Returns the length of the prefix for which `holds` is true, by binary search. */
+function countWhile<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (holds(items[middle] as Item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
