@@ -4,9 +4,9 @@ import { type LoadedRequest, withVariables } from '../../sim/load/loader.ts';
 import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';
 import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
 import { redactorOf } from '../../sim/report/redaction.ts';
-import { runScenario } from '../../sim/run/run.ts';
+import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
-import type { StoredFailure } from '../../sim/search/stored/neighbourhood.ts';
+import { replayFailure, type StoredFailure } from '../../sim/search/stored/neighbourhood.ts';
 import { findViolation } from '../../sim/search/shrink/candidates.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Violation, violationKey } from '../../sim/trace/violation.ts';
@@ -15,7 +15,11 @@ import { shrink, type ShrinkOptions } from '../../sim/search/shrink/shrink.ts';
 import { anchoredFailure, stepsOfShrunk } from '../../sim/search/stored/anchor_failure.ts';
 import { failuresPathOf, hasSteps, readFailures, seedOf } from '../../sim/testing/failures_file.ts';
 import { checkEntry } from '../../sim/testing/stored_failures.ts';
-import { requestOfUnshrunk } from '../../sim/search/stored/unshrunk_failure.ts';
+import {
+  replayUnshrunk,
+  requestOfUnshrunk,
+  type UnshrunkFailure,
+} from '../../sim/search/stored/unshrunk_failure.ts';
 import { runFlagNames, type RunFlags, type TraceFlags } from '../shared/flags.ts';
 import { loader, resolveRun } from '../shared/run_selection.ts';
 import { selectFailure, withFailure } from '../../sim/trace/failure.ts';
@@ -89,12 +93,28 @@ function findStored(
     seed: seedOf(entry),
   };
   checkEntry(base, entry, `${path}: "${fullName}"`);
-  if (hasSteps(entry)) return { address, base, stored: entry };
+  if (hasSteps(entry)) return { address, base, stored: withNeededMajorityCheck(base, entry) };
   const request =
-    typeof entry === 'string'
-      ? base
-      : { ...base, ...requestOfUnshrunk(base, entry), scenario: base.scenario };
+    typeof entry === 'string' ? base : { ...requestOfEntry(base, entry), scenario: base.scenario };
   return { address, ...failureOfRun(`seed ${base.seed} of ${path}`, request, onRun) };
+}
+
+const hasAnyViolation = ({ verdict }: RunInfo): boolean => verdict.violations.length > 0;
+
+function requestOfEntry(base: LoadedRequest, entry: UnshrunkFailure): RunRequest {
+  const failing = entry.mayNeedMajorityCheck && replayUnshrunk(base, entry, hasAnyViolation).failing;
+  return failing ?? requestOfUnshrunk(base, entry);
+}
+
+/** A script has only the faults that it names, so a majority check that the failure needs becomes a step. */
+function withNeededMajorityCheck(base: LoadedRequest, stored: StoredFailure): StoredFailure {
+  if (stored.mayNeedMajorityCheck !== true) return stored;
+  const { failing } = replayFailure(base, stored, { isFailure: hasAnyViolation });
+  const check = failing?.faultSchedule?.find(({ kind }) => kind === 'checkMajority');
+  if (check === undefined) return stored;
+  const { atNs: _, ...inject } = check;
+  const at = stored.steps.findIndex((step) => 'inject' in step);
+  return { ...stored, steps: stored.steps.toSpliced(at, 0, { inject }) };
 }
 
 /**

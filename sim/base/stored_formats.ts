@@ -33,7 +33,7 @@ export const storedFormats = {
   failures: {
     noun: msg('format/failures', 'file of stored failures'),
     oldest: 1,
-    version: 2,
+    version: 3,
     reader: 'readFailures',
   },
   /**

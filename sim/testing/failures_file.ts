@@ -7,9 +7,9 @@
  *     { violation, seed, steps }       the shrunk faults, anchored to events
  *
  * A file states its version as a number under the key `$version`. A test's value is a list, so no test can be
- * mistaken for it. A file without the key has version 1, whose entries are valid as they are.
+ * mistaken for it. A file without the key has version 1.
  */
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { seedPattern } from '../base/seed.ts';
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
@@ -17,8 +17,7 @@ import { checkInput, UsageError } from '../base/input.ts';
 import { findRepeatedKeys } from '../base/parse_json.ts';
 import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
 import { stepSchema } from '../faults/steps.ts';
-import { writeError } from '../files/errors.ts';
-import { ignoringErrors } from '../files/leftovers.ts';
+import { updateSharedFile } from '../files/shared_file.ts';
 import { decodeText } from '../host/text_file.ts';
 import type { StoredFailure } from '../search/stored/neighbourhood.ts';
 import type { UnshrunkFailure } from '../search/stored/unshrunk_failure.ts';
@@ -32,6 +31,7 @@ const unshrunkSchema = z.strictObject({
   // The run validates the rest, because its services define the kinds of fault.
   faults: z.array(z.looseObject({ atNs: z.number(), kind: z.string() })),
   input: z.string().optional(),
+  mayNeedMajorityCheck: z.literal(true).optional(),
 });
 const storedSchema = z.strictObject({
   violation: z.string(),
@@ -39,6 +39,7 @@ const storedSchema = z.strictObject({
   seed: seedSchema,
   input: z.string().optional(),
   knobs: z.record(z.string(), z.unknown()).optional(),
+  mayNeedMajorityCheck: z.literal(true).optional(),
   steps: z.array(stepSchema),
 });
 
@@ -72,7 +73,7 @@ export function readFailures(
     throw new UsageError(
       `${path}:${repeated.line}: the key ${JSON.stringify(repeated.key)} is also on line ${repeated.firstLine}, and one would hide the other. If a merge has repeated a test, join its two lists.`,
     );
-  const byTest = withoutVersion(value, path);
+  const { version, byTest } = splitVersion(value, path);
   checkInput(z.record(z.string(), z.array(z.unknown())), byTest, path);
   const tests = Object.entries(byTest as Record<string, unknown[]>);
   // The form is chosen first, because the error of a union would not name the field.
@@ -82,7 +83,22 @@ export function readFailures(
       { [test]: entries },
       path,
     );
-  return new Map(tests.map(([test, entries]) => [test, (entries as FailureEntry[]).map(withCurrentId)]));
+  const migrate = (entry: FailureEntry): FailureEntry =>
+    withCurrentId(version < 3 ? withBothMeanings(entry) : entry);
+  return new Map(tests.map(([test, entries]) => [test, (entries as FailureEntry[]).map(migrate)]));
+}
+
+/**
+ * In 0.1.0, the recovery phase partitioned a minority of a faulty etcd, and no entry says so. In 0.2.0, only a
+ * `checkMajority` fault does that. Both wrote version 2, so such an entry may have either meaning.
+ */
+function withBothMeanings(entry: FailureEntry): FailureEntry {
+  if (typeof entry === 'string') return entry;
+  const faults = hasSteps(entry)
+    ? entry.steps.flatMap((step) => ('inject' in step ? step.inject : []))
+    : entry.faults;
+  const isClear = faults.length === 0 || faults.some(({ kind }) => kind === 'checkMajority');
+  return isClear ? entry : { ...entry, mayNeedMajorityCheck: true };
 }
 
 /** The current ids of the properties that had others in c9e1ce23. */
@@ -97,13 +113,12 @@ function withCurrentId(entry: FailureEntry): FailureEntry {
 }
 
 /** Throws UsageError if the file states a version that this release cannot read. */
-function withoutVersion(file: unknown, path: string): unknown {
-  if (typeof file !== 'object' || file === null || !('$version' in file)) return file;
-  const { $version, ...tests } = file;
-  if (Array.isArray($version)) return file;
+function splitVersion(file: unknown, path: string): { version: number; byTest: unknown } {
+  const { $version, ...byTest } = Object(file) as { readonly $version?: unknown };
+  if ($version === undefined || Array.isArray($version)) return { version: 1, byTest: file };
   const problem = findVersionProblem(storedFormats.failures, $version);
   if (problem !== null) throw new UsageError(`${path}: ${problem.message}.`);
-  return tests;
+  return { version: $version as number, byTest };
 }
 
 function schemaFor(entry: unknown): z.ZodType {
@@ -112,29 +127,21 @@ function schemaFor(entry: unknown): z.ZodType {
 }
 
 /**
- * Changes the entries of one test. It reads the file again, because another test may have written to it.
- * Throws UsageError if the file is invalid or cannot be written.
+ * Changes the entries of one test. `update` gets those that are stored by then, also by other processes, and
+ * may be called again. Throws UsageError if the file is invalid or cannot be written.
  */
 export function updateFailures(
   path: string,
   test: string,
   update: (entries: readonly FailureEntry[]) => readonly FailureEntry[],
 ): void {
-  const tests = readFailures(path);
-  tests.set(test, update(tests.get(test) ?? []));
-  const file = { $version: storedFormats.failures.version, ...Object.fromEntries(tests) };
-  // This drops undefined fields.
-  const data: unknown = JSON.parse(JSON.stringify(file));
-  // A full disk or Ctrl+C must not truncate the entries that are stored already.
-  const temporary = `${path}.${process.pid}.tmp`;
-  try {
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(temporary, `${formatJson(data, 0)}\n`);
-    renameSync(temporary, path);
-  } catch (error) {
-    ignoringErrors(() => rmSync(temporary));
-    throw writeError(`${path}: can't write there`, error);
-  }
+  updateSharedFile(path, () => {
+    const tests = readFailures(path);
+    tests.set(test, update(tests.get(test) ?? []));
+    const file = { $version: storedFormats.failures.version, ...Object.fromEntries(tests) };
+    // This drops undefined fields.
+    return `${formatJson(JSON.parse(JSON.stringify(file)), 0)}\n`;
+  });
 }
 
 /** Returns the seed of an entry. */

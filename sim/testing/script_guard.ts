@@ -1,12 +1,11 @@
 /**
  * Keeps a test with a nemesis script guarding after the event that the script waits for is gone, or the
- * line that it stalls. It searches once, after the first seed that passes (moved_script.ts and
- * moved_stalls.ts in sim/search/stored).
+ * line that it stalls. It searches once, after the first seed that passes
+ * (sim/search/stored/moved_script.ts).
  */
 import type { RunRequest } from '../run/run.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
-import { type ScriptSearch, searchWithMovedWaits } from '../search/stored/moved_script.ts';
-import { searchWithMovedStalls, type StallSearch } from '../search/stored/moved_stalls.ts';
+import { type ScriptSearch, searchScript } from '../search/stored/moved_script.ts';
 import { hasKnownFailure } from '../trace/known_failure.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { isExportedTest } from './exported_test.ts';
@@ -19,9 +18,7 @@ export class ScriptGuard {
   private readonly fullName: string;
   private readonly testPath: string;
   private readonly stored: FailureStore;
-  private hasSearched = false;
   private result: ScriptSearch | undefined;
-  private stalls: StallSearch | undefined;
 
   constructor(fullName: string, testPath: string, stored: FailureStore) {
     this.fullName = fullName;
@@ -29,17 +26,17 @@ export class ScriptGuard {
     this.stored = stored;
   }
 
-  /** Says how the search's failing run differs from the script. Undefined if no run has failed. */
+  /** Says how the failing run differs from the script or the stored faults. Undefined if it does not. */
   describeRecurrence(): string | undefined {
-    if (this.result?.failing !== undefined)
-      return "with the script's faults at another I/O boundary, because its own no longer occurs";
-    return this.stalls?.failing && "with the script's stalls at other lines, because its own no longer occur";
+    if (this.result?.failing === undefined) return this.stored.describeRecurrence();
+    return this.result.stalls === undefined
+      ? "with the script's faults at another I/O boundary, because its own no longer occurs"
+      : "with the script's stalls at other lines, because its own no longer occur";
   }
 
   /** Returns the search's first run with a new violation. `onRun` gets the number of each finished run. */
   search(seeded: RunRequest, onRun: (number: number) => void): RunRequest | undefined {
-    if (this.hasSearched || typeof seeded.scenario.nemesis !== 'function') return undefined;
-    this.hasSearched = true;
+    if (this.result !== undefined || typeof seeded.scenario.nemesis !== 'function') return undefined;
     const isExported = isExportedTest(this.fullName, this.testPath);
     let count = 0;
     const isFailure = (info: RunInfo): boolean => {
@@ -47,14 +44,8 @@ export class ScriptGuard {
       if (info.verdict.passed) this.passes.push(runResultOf(info));
       return info.verdict.violations.length > 0;
     };
-    this.result = searchWithMovedWaits(
-      seeded,
-      { isExported, anchors: this.stored.anchors(seeded) },
-      isFailure,
-    );
-    if (this.result?.failing !== undefined || !isExported) return this.result?.failing;
-    this.stalls = searchWithMovedStalls(seeded, isFailure);
-    return this.stalls?.failing;
+    this.result = searchScript(seeded, { isExported, anchors: this.stored.anchors(seeded) }, isFailure);
+    return this.result.failing;
   }
 
   /**
@@ -69,11 +60,11 @@ export class ScriptGuard {
 
   /** Returns a line for each search, which says what was tried. */
   describe(): string[] {
-    const { result, stalls } = this;
+    const { waits, stalls } = this.result ?? {};
     const outcome = this.passes.some(hasKnownFailure) ? 'which had only known failures' : 'and none failed';
-    const skipped = result?.hasSkippedWaits === true ? ', then once without waiting' : '';
+    const skipped = waits?.hasSkipped === true ? ', then once without waiting' : '';
     return [
-      ...(result === undefined ? [] : [`${describeSearch(result.search, result.runs)}${skipped}`]),
+      ...(waits === undefined ? [] : [`${describeSearch(waits.search, waits.runs)}${skipped}`]),
       ...(stalls === undefined ? [] : [describeMissedStalls(stalls.missed, stalls.runs)]),
     ].map((tried) => `nemesis script: ${tried}, ${outcome}`);
   }

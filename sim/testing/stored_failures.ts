@@ -20,7 +20,7 @@ import { plural } from '../report/format.ts';
 import { redactorOf } from '../report/redaction.ts';
 import { abridge } from '../report/verdict.ts';
 import { injectsFaults, type RunRequest } from '../run/run.ts';
-import { type FailureReplay, replayFailure, type StoredFailure } from '../search/stored/neighbourhood.ts';
+import { type FailureReplay, replayFailure } from '../search/stored/neighbourhood.ts';
 import type { ShrinkResult } from '../search/shrink/shrink.ts';
 import { hasViolation, stepsOfShrunk } from '../search/stored/anchor_failure.ts';
 import { anchorsOf, checkSteps } from '../search/step_obstacles.ts';
@@ -48,6 +48,8 @@ export class FailureStore {
   private readonly entries: readonly FailureEntry[];
   private readonly replays = new Map<FailureEntry, EntryReplay>();
   private readonly withKnownFailure = new Set<FailureEntry>();
+  /** By seed: the entries that `addUnshrunk` has stored. */
+  private readonly added = new Map<string, FailureEntry>();
 
   /** `test` includes the names of the test's suites. Throws UsageError if the file is invalid. */
   constructor(testPath: string, test: string) {
@@ -99,6 +101,18 @@ export class FailureStore {
     return undefined;
   }
 
+  /** Says that the failing run has a fault which its entry does not list. Undefined if there is no such run. */
+  describeRecurrence(): string | undefined {
+    const hasAddedCheck = [...this.replays].some(
+      ([entry, { failing }]) =>
+        typeof entry !== 'string' &&
+        entry.mayNeedMajorityCheck &&
+        failing?.faultSchedule?.some(({ kind }) => kind === 'checkMajority'),
+    );
+    if (!hasAddedCheck) return undefined;
+    return `with the faults in ${relative('.', this.path)}, and a minority partitioned in the recovery phase. If the failure never needed that partition, delete its \`mayNeedMajorityCheck\``;
+  }
+
   /** Returns a reason for each entry that could not be tried. They make the test inconclusive. */
   findUntried(): StructuredMessage[] {
     return [...this.replays].flatMap(([entry, { obstacle }]) => {
@@ -126,19 +140,25 @@ export class FailureStore {
   addUnshrunk(seed: string, { scenario }: RunRequest, file: RunFile | null): void {
     if (this.seeds.includes(seed)) return;
     const entry = file === null ? seed : unshrunkEntryOf(file.info, redactorOf(scenario, file));
-    updateFailures(this.path, this.test, (entries) =>
-      entries.some((each) => seedOf(each) === seed) ? entries : [...entries, entry],
-    );
+    this.added.set(seed, entry);
+    this.update([], entry);
   }
 
   /** Replaces the unshrunk entry of `seed` with steps, unless steps for this failure are stored already. */
   addSteps(seed: string, request: RunRequest, shrunk: ShrinkResult): void {
     const { violation } = shrunk;
-    // After one bug is fixed, its seed may show another one.
-    const findsIt = (entry: StoredFailure): boolean =>
-      (this.replays.get(entry) ?? replayFailure(request, entry, { isFailure: hasViolation(violation) }))
-        .failing !== undefined;
-    if (this.entries.some((each) => hasSteps(each) && each.seed === seed && findsIt(each))) return;
+    // After one bug is fixed, its seed may show another one, which must not replace the first.
+    const findsIt = (entry: FailureEntry): boolean => {
+      if (typeof entry === 'string' || this.replays.get(entry)?.failing !== undefined) return true;
+      if (this.replays.has(entry)) return false;
+      const [base, isFailure] = [{ ...request, seed }, hasViolation(violation)];
+      const replay = hasSteps(entry)
+        ? replayFailure(base, entry, { isFailure })
+        : replayUnshrunk(base, entry, isFailure);
+      return replay.failing !== undefined;
+    };
+    const ofSeed = this.entries.filter((each) => seedOf(each) === seed);
+    if (ofSeed.some((each) => hasSteps(each) && findsIt(each))) return;
     try {
       const redact = redactorOf(request.scenario, shrunk.replays.original);
       const stored = stepsOfShrunk(request, shrunk, redact);
@@ -157,14 +177,23 @@ export class FailureStore {
         ...storableInput(input, redact),
         steps,
       };
-      updateFailures(this.path, this.test, (entries) => [
-        ...entries.filter((each) => hasSteps(each) || seedOf(each) !== seed),
+      this.update(
+        [this.added.get(seed), ...ofSeed.filter((each) => !hasSteps(each) && findsIt(each))],
         entry,
-      ]);
+      );
     } catch (error) {
       // The unshrunk entry stays, and the report matters more.
       if (!(error instanceof UsageError)) throw error;
     }
+  }
+
+  /** Another process may have stored the same entry, or another one with its seed, which must stay. */
+  private update(replaced: readonly (FailureEntry | undefined)[], entry: FailureEntry): void {
+    const removed = new Set([...replaced, entry].map((each) => JSON.stringify(each)));
+    updateFailures(this.path, this.test, (entries) => [
+      ...entries.filter((each) => !removed.has(JSON.stringify(each))),
+      entry,
+    ]);
   }
 }
 

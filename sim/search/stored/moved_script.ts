@@ -11,7 +11,8 @@
  * matching in one of these runs, and any other wait stays open.
  *
  * An exported script may also wait for longer than the fault phase lasts. If no move gets it to its end, as
- * when the machine has too little I/O left, it runs once more without the waits that have not matched.
+ * when the machine has too little I/O left, it runs once more without the waits that have not matched. If
+ * it lists stalls that no longer occur, its faults are repeated with stalls at all lines (moved_stalls.ts).
  */
 import { baseSeedOf } from '../../base/seed.ts';
 import type { BoundaryFilter, Nemesis } from '../../faults/nemesis.ts';
@@ -20,10 +21,11 @@ import { wholeScriptKey } from '../../run/activity/script_progress.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../run/run.ts';
 import { originOf } from '../../run/scenario/origin.ts';
 import type { CompleteScenario } from '../../run/scenario/scenario.ts';
-import type { RunFile } from '../../trace/codec.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import type { Boundary } from '../../world/boundaries.ts';
 import type { Script } from '../../world/script.ts';
+import { type Attempt, findFailing } from './attempts.ts';
+import { findMissedStalls, withStallsAnywhere } from './moved_stalls.ts';
 import { seedStride } from './neighbourhood.ts';
 import { type BoundarySearch, BoundarySurvey, type Candidate, movesOf } from './other_boundaries.ts';
 import { SearchBudget } from './search_budget.ts';
@@ -35,15 +37,14 @@ export interface WaitEvidence {
   readonly anchors: readonly Anchor[];
 }
 
-/** The result of `searchWithMovedWaits`. */
+/** The result of `searchScript`. */
 export interface ScriptSearch {
-  /** The run that failed or threw, as a request with its fault schedule. Absent if none did. */
-  readonly failing?: RunRequest;
-  /** The number of runs with moved waits. */
-  readonly runs: number;
-  /** Whether there was a further run without the waits. */
-  readonly hasSkippedWaits: boolean;
-  readonly search: BoundarySearch;
+  /** The run that failed or threw, as a request with its fault schedule. It is of the last search below. */
+  readonly failing?: RunRequest | undefined;
+  /** The runs with moved waits, and whether a further one skipped them. Absent if no wait is gone. */
+  waits?: { readonly search: BoundarySearch; readonly runs: number; readonly hasSkipped: boolean };
+  /** The places at which the script stalls nothing, and the runs with other stalls. Absent if none. */
+  stalls?: { readonly missed: readonly string[]; readonly runs: number };
 }
 
 /** A wait of the script. Calls that differ only in the machine of a group, as with roles, are one wait. */
@@ -60,26 +61,30 @@ interface Wait {
 const probeSeeds = 3;
 
 /**
- * Returns undefined if no wait needs to move. Otherwise runs the seed of `base` with moved waits, until
- * `isFailure` accepts a run or the budget is spent.
+ * Runs the seed of `base`, which must pass, with moved waits and then with moved stalls, until `isFailure`
+ * accepts a run or the budget is spent.
  */
-export function searchWithMovedWaits(
+export function searchScript(
   base: RunRequest,
   evidence: WaitEvidence,
   isFailure: (info: RunInfo) => boolean,
-): ScriptSearch | undefined {
+): ScriptSearch {
   const hasEvidence = evidence.isExported || evidence.anchors.length > 0;
-  if (typeof base.scenario.nemesis !== 'function' || !hasEvidence) return undefined;
-  return new MovedScript(base, evidence).search(isFailure);
+  if (typeof base.scenario.nemesis !== 'function' || !hasEvidence) return {};
+  const script = new MovedScript(base, evidence);
+  const failing = findFailing(script.attempts(), isFailure, script.budget);
+  return { ...script.extent, failing };
 }
 
 class MovedScript {
+  readonly budget = new SearchBudget();
+  /** The searches so far. */
+  readonly extent: Omit<ScriptSearch, 'failing'> = {};
   private readonly base: RunRequest;
   private readonly evidence: WaitEvidence;
   /** The scenario whose script's waits come through `wait`. */
   private readonly scenario: CompleteScenario;
   private readonly survey = new BoundarySurvey();
-  private readonly budget = new SearchBudget();
   private readonly waits = new Map<string, Wait>();
   /** The boundaries that the waits have in the current run. */
   private choices = new Map<Wait, Candidate | undefined>();
@@ -96,33 +101,54 @@ class MovedScript {
     this.scenario = this.intercepted(base.scenario);
   }
 
-  search(isFailure: (info: RunInfo) => boolean): ScriptSearch | undefined {
+  *attempts(): Generator<Attempt, void> {
+    yield* this.withMovedWaits();
+    if (this.evidence.isExported) yield* this.withMovedStalls();
+  }
+
+  private *withMovedWaits(): Generator<Attempt, void> {
     this.probe();
     let gone = this.findGone();
     const [first] = gone;
-    if (first === undefined) return undefined;
+    if (first === undefined) return;
+    const note = (runs: number): void => {
+      const search = {
+        trigger: anchorOfWait(first),
+        tried: first.tried.size,
+        total: this.candidatesFor(first).length,
+      };
+      this.extent.waits = { search, runs, hasSkipped: this.skipsWaits };
+    };
     const allows = this.budget.startBoundarySearch();
     let moves = movesOf(gone.map((wait) => this.candidatesFor(wait)));
     let runs = 0;
-    let failing: RunRequest | undefined;
-    while (failing === undefined && allows()) {
+    while (allows()) {
       const { value: move } = moves.next();
       if (move === undefined) break;
       this.choices = new Map(gone.map((wait, index) => [wait, move.choices[index]]));
       this.round = move.round;
-      failing = this.runMoved(isFailure);
-      runs++;
+      note(++runs);
+      yield this.openMoved();
       // The script may now get to a further wait that is gone.
       const further = this.findGone().filter((wait) => !gone.includes(wait));
       if (further.length === 0) continue;
       gone = [...gone, ...further];
       moves = movesOf(gone.map((wait) => this.candidatesFor(wait)));
     }
-    this.skipsWaits = failing === undefined && this.evidence.isExported && !this.hasFinished;
-    if (this.skipsWaits) failing = this.runMoved(isFailure);
-    const total = this.candidatesFor(first).length;
-    const search = { trigger: anchorOfWait(first), tried: first.tried.size, total };
-    return { ...(failing && { failing }), runs, hasSkippedWaits: this.skipsWaits, search };
+    this.skipsWaits = this.evidence.isExported && !this.hasFinished;
+    note(runs);
+    if (this.skipsWaits) yield this.openMoved();
+  }
+
+  private *withMovedStalls(): Generator<Attempt, void> {
+    const { info } = runScenario(this.base);
+    const missed = findMissedStalls(info.faultSchedule, info);
+    const allows = this.budget.startBoundarySearch();
+    for (let runs = 1; missed.length > 0 && allows(); runs++) {
+      this.extent.stalls = { missed, runs };
+      const faultSchedule = info.faultSchedule.map((fault) => withStallsAnywhere(fault, runs));
+      yield { request: { ...this.base, faultSchedule } };
+    }
   }
 
   /** Runs the unchanged script's fault phase, until each of its waits has matched in some seed. */
@@ -146,35 +172,14 @@ class MovedScript {
     return run;
   }
 
-  /**
-   * Runs the script with the current `choices`. If the run fails, returns a request that injects the same
-   * faults without the script, for the caller to repeat and report.
-   */
-  private runMoved(isFailure: (info: RunInfo) => boolean): RunRequest | undefined {
+  /** Opens the script's run with the current `choices`. */
+  private openMoved(): Attempt {
     this.matchedChoices.clear();
-    const run = this.open(this.base.seed);
-    const withoutScript = (): RunRequest => ({ ...this.base, faultSchedule: run.faultSchedule });
-    const file = this.chargeRun(() => run.close());
-    if (file === undefined) {
-      // A script may throw at a boundary that it was not written for, as when its fault is impossible there.
-      // That shows no bug in the program, so an error counts only if the faults alone cause one too.
-      const throwsAgain = this.chargeRun(() => runScenario(withoutScript())) === undefined;
-      return throwsAgain ? withoutScript() : undefined;
-    }
-    for (const [wait, choice] of this.matchedChoices) wait.tried.add(choice);
-    this.hasFinished ||= file.info.activity?.ended?.includes(wholeScriptKey) === true;
-    return isFailure(file.info) ? withoutScript() : undefined;
-  }
-
-  /** Finishes a run and charges it to the budget. Returns undefined if the run throws. */
-  private chargeRun(finish: () => RunFile): RunFile | undefined {
-    try {
-      const file = finish();
-      this.budget.charge(file);
-      return file;
-    } catch {
-      return undefined;
-    }
+    const onEnd = ({ activity }: RunInfo): void => {
+      for (const [wait, choice] of this.matchedChoices) wait.tried.add(choice);
+      this.hasFinished ||= activity?.ended?.includes(wholeScriptKey) === true;
+    };
+    return { request: this.base, run: this.open(this.base.seed), mayThrow: true, onEnd };
   }
 
   private candidatesFor(wait: Wait) {

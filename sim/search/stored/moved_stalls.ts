@@ -5,10 +5,8 @@
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import type { AnyAction } from '../../faults/fault.ts';
-import { type RunRequest, runScenario } from '../../run/run.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import { endsWithLine, type PreemptionSettings } from '../../world/preemption.ts';
-import { SearchBudget } from './search_budget.ts';
 
 /** The longest `preempt` fault of the default nemesis, and the longest stall in a test suite. */
 const widenedForNs = 5 * nsPerSecond;
@@ -55,45 +53,4 @@ export function withStallsAnywhere<Action extends AnyAction>(action: Action, see
     sparesTimeouts: true,
   };
   return { ...rest, seed, forNs, ...(action.decays === true && forTests) } as unknown as Action;
-}
-
-/** The result of `searchWithMovedStalls`. */
-export interface StallSearch {
-  /** The run that failed or threw, as a request with its fault schedule. Absent if none did. */
-  readonly failing?: RunRequest;
-  /** The places at which the script has stalled nothing. */
-  readonly missed: readonly string[];
-  /** The number of runs with stalls at all lines. */
-  readonly runs: number;
-}
-
-/**
- * Runs the script of `base`, whose seed must pass. Returns undefined if all stalls that it lists occur.
- * Otherwise repeats its faults with stalls at all lines, until `isFailure` accepts a run or the budget is
- * spent.
- */
-export function searchWithMovedStalls(
-  base: RunRequest,
-  isFailure: (info: RunInfo) => boolean,
-): StallSearch | undefined {
-  const { info: scripted } = runScenario(base);
-  const missed = findMissedStalls(scripted.faultSchedule, scripted);
-  if (missed.length === 0) return undefined;
-  const budget = new SearchBudget();
-  const allows = budget.startBoundarySearch();
-  let runs = 0;
-  while (allows()) {
-    const seed = ++runs;
-    const faultSchedule = scripted.faultSchedule.map((fault) => withStallsAnywhere(fault, seed));
-    const request = { ...base, faultSchedule };
-    try {
-      const file = runScenario(request);
-      budget.charge(file);
-      if (!isFailure(file.info)) continue;
-    } catch {
-      // The caller repeats the run, and reports the error then.
-    }
-    return { failing: request, missed, runs };
-  }
-  return { missed, runs };
 }

@@ -19,19 +19,19 @@
  * the stalls that they list occur.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import { UsageError } from '../../base/input.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { baseSeedOf } from '../../base/seed.ts';
 import type { Anchor, FaultStep, NamedAction } from '../../faults/steps.ts';
 import { openRun, type RunRequest } from '../../run/run.ts';
 import type { Knobs, RunInfo } from '../../trace/run_info.ts';
 import { anchorsOf, findObstacle, laneNamed } from '../step_obstacles.ts';
+import { type Attempt, findFailing } from './attempts.ts';
+import { withMajorityCheck } from './majority_check.ts';
 import { findMissedStalls, listsStalls, withStallsAnywhere } from './moved_stalls.ts';
 import { type BoundarySearch, BoundarySurvey, movesOf } from './other_boundaries.ts';
 import { SearchBudget } from './search_budget.ts';
 import {
   type AnchorCoverage,
-  InvalidFault,
   splitInitialSleep,
   StepPlayer,
   storedRun,
@@ -50,6 +50,8 @@ export interface StoredFailure {
   readonly input?: string;
   /** The knobs that the failure needs (default: none). */
   readonly knobs?: Knobs;
+  /** Whether each run is also tried with a majority check (majority_check.ts, default false). */
+  readonly mayNeedMajorityCheck?: true;
   readonly steps: readonly FaultStep[];
 }
 
@@ -121,7 +123,7 @@ export function replayFailure(
 }
 
 /** The steps of one run, and how it plays them. */
-interface Attempt {
+interface Variant {
   readonly steps: readonly FaultStep[];
   readonly variation: Variation | null;
   /** The first wait that has another boundary than the stored one, and that boundary in the survey. */
@@ -160,10 +162,9 @@ class Replay {
   }
 
   run(): FailureReplay {
-    for (const attempt of this.attempts()) {
-      const failing = this.play(attempt);
-      if (failing !== undefined) return { failing, runs: this.runs, exercisedRuns: this.exercisedRuns };
-    }
+    const attempts = this.variants().map((variant) => this.open(variant));
+    const failing = findFailing(attempts, this.options.isFailure, this.budget);
+    if (failing !== undefined) return { failing, runs: this.runs, exercisedRuns: this.exercisedRuns };
     const { runs, exercisedRuns, search, missedStalls = [] } = this;
     const obstacle = this.whyUntried();
     return {
@@ -175,8 +176,8 @@ class Replay {
     };
   }
 
-  /** Yields the next attempt once the previous one has run, because it depends on the results so far. */
-  private *attempts(): Generator<Attempt, void> {
+  /** Yields the next variant once the previous one has run, because it depends on the results so far. */
+  private *variants(): Generator<Variant, void> {
     const { stored, budget, options } = this;
     const { steps } = stored;
     const { first = 1, last = Infinity, searches = false } = options;
@@ -194,7 +195,7 @@ class Replay {
    * Tries the listed stalls at all lines. Even if they occur, an edit may have put other code on their lines.
    * But a script has chosen its lines, so they stay while they stall something.
    */
-  private *searchOtherLines(): Generator<Attempt, void> {
+  private *searchOtherLines(): Generator<Variant, void> {
     const { steps } = this.stored;
     const isChosen = typeof this.base.scenario.nemesis === 'function' && this.missedStalls?.length === 0;
     if (isChosen || !actionsOf(steps).some(listsStalls)) return;
@@ -209,16 +210,16 @@ class Replay {
   }
 
   /** Tries the faults at other boundaries than the anchors that never fired. */
-  private *searchInPlaceOf(missed: readonly [Anchor, ...Anchor[]]): Generator<Attempt, void> {
+  private *searchInPlaceOf(missed: readonly [Anchor, ...Anchor[]]): Generator<Variant, void> {
     const [trigger] = missed;
     const total = this.candidatesFor(trigger).length;
     const allows = this.budget.startBoundarySearch();
     const tried = new Set<Anchor>();
     this.search = { trigger, tried: 0, total };
-    for (const attempt of this.moved(missed)) {
+    for (const variant of this.moved(missed)) {
       if (!allows()) return;
-      yield attempt;
-      const { moved } = attempt;
+      yield variant;
+      const { moved } = variant;
       if (moved !== undefined && this.coverage.fired.has(moved.until)) tried.add(moved.candidate);
       this.search = { trigger, tried: tried.size, total };
     }
@@ -228,7 +229,7 @@ class Replay {
    * Tries other boundaries for the first fault, and a further neighbour in every fourth run. Then it tries
    * the stored run with longer faults.
    */
-  private *searchAround(): Generator<Attempt, void> {
+  private *searchAround(): Generator<Variant, void> {
     const { steps } = this.stored;
     const beforeFaults = steps.slice(
       0,
@@ -245,7 +246,7 @@ class Replay {
     }
   }
 
-  private furtherNeighbour(): Attempt {
+  private furtherNeighbour(): Variant {
     const pattern = neighbours[this.runs % neighbours.length] as Variation;
     return { steps: this.stored.steps, variation: { ...pattern, seedOffset: this.runs } };
   }
@@ -262,12 +263,12 @@ class Replay {
    *     first sleep  no       yes      no    yes   no        it builds up state, but misses the boot
    *     repeats      yes      no       yes   yes   no
    */
-  private *moved(anchors: readonly Anchor[]): Generator<Attempt, void> {
+  private *moved(anchors: readonly Anchor[]): Generator<Variant, void> {
     const { steps } = this.stored;
     const { sleepMs, rest } = splitInitialSleep(steps);
     const firstFault = steps.findIndex((step) => 'inject' in step);
     for (const { round, choices } of movesOf(anchors.map((anchor) => this.candidatesFor(anchor)))) {
-      let moved: Attempt['moved'];
+      let moved: Variant['moved'];
       const replace = (step: FaultStep): FaultStep => {
         const choice = 'until' in step ? choices[anchors.indexOf(step.until)] : undefined;
         if (choice === undefined || !('until' in step)) return step;
@@ -291,8 +292,7 @@ class Replay {
     }
   }
 
-  /** Makes one run, and returns its request if it has failed. */
-  private play({ steps, variation }: Attempt): RunRequest | undefined {
+  private open({ steps, variation }: Variant): Attempt {
     const { base, stored, options, coverage } = this;
     const seed = seedOf(stored, variation);
     // The empty schedule disables the scenario's nemesis. The player injects the faults instead.
@@ -306,31 +306,28 @@ class Replay {
     player.start(steps);
     if (options.searches === true && !this.isSearching && steps.length > 0)
       this.survey.watch(run, () => !run.isSettingUp);
-    const failing = (): RunRequest => ({ ...request, faultSchedule: run.faultSchedule });
-    let info: RunInfo;
-    try {
-      const file = run.close();
-      this.budget.charge(file);
-      ({ info } = file);
-    } catch (error) {
-      // A step that the run rejects shows no bug in the program.
-      if (error instanceof InvalidFault) throw new UsageError(error.message);
-      // The error is not lost: the caller repeats the failing run, and reports it then.
-      return failing();
-    }
-    if (options.isFailure(info)) return failing();
-    this.faultsEndMs = Math.ceil(run.world.faultsEndNs / nsPerMs);
-    if (seed === stored.seed) this.input = info.input;
+    const onEnd = (info: RunInfo, repetition: RunRequest): Attempt | undefined => {
+      this.faultsEndMs = Math.ceil(run.world.faultsEndNs / nsPerMs);
+      if (seed === stored.seed) this.input = info.input;
+      this.notePass(steps, player, info);
+      return (
+        stored.mayNeedMajorityCheck && withMajorityCheck(run, repetition, stored.violation, options.isFailure)
+      );
+    };
+    return { request, run, onEnd };
+  }
+
+  private notePass(steps: readonly FaultStep[], player: StepPlayer, info: RunInfo): void {
+    const { stored, options } = this;
     // A run that was cut short, or left a check undecided, says nothing about the bug.
-    if (!info.verdict.passed) return undefined;
+    if (!info.verdict.passed) return;
     const { isExercised, hasLandedAll, hasLandedAny } = player.progress;
     this.hasPassed = true;
     this.wasTried ||= steps.length === 0 || (options.isUnshrunk === true ? hasLandedAny : hasLandedAll);
-    if (steps !== stored.steps) return undefined;
+    if (steps !== stored.steps) return;
     const missed = findMissedStalls(actionsOf(steps), info);
     this.missedStalls = this.missedStalls?.filter((place) => missed.includes(place)) ?? missed;
     if (isExercised && missed.length === 0) this.exercisedRuns++;
-    return undefined;
   }
 
   /** Returns why runs without a failure say nothing about the stored one, if so. */

@@ -13,6 +13,8 @@ import { boundaryOf, triggerSchema } from '../../faults/trigger.ts';
 import { openRun, type RunRequest } from '../../run/run.ts';
 import { layoutOf } from '../../run/scenario/layout.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
+import { findFailing } from './attempts.ts';
+import { withMajorityCheck } from './majority_check.ts';
 import { type FailureReplay, replayFailure } from './neighbourhood.ts';
 import { findMissedStalls } from './moved_stalls.ts';
 import { anchorFaults, anchorOf } from './anchors.ts';
@@ -26,6 +28,8 @@ export interface UnshrunkFailure {
   readonly faults: readonly ScheduledFault[];
   /** The text of the input that the seed drew, if the scenario has an `input`. */
   readonly input?: string;
+  /** See `StoredFailure`. */
+  readonly mayNeedMajorityCheck?: true;
 }
 
 /**
@@ -99,6 +103,9 @@ export function replayUnshrunk(
     return failed;
   }
   if (isFailure(info)) return failed;
+  const checked = unshrunk.mayNeedMajorityCheck && withMajorityCheck(run, request, '', isFailure);
+  const failing = checked && findFailing([checked], isFailure);
+  if (failing !== undefined) return { ...failed, failing };
   // The steps that a run yields are more precise, but have only the faults that landed in it.
   const hasLandedAll = run.faultSchedule.length >= unshrunk.faults.length;
   const steps = hasLandedAll ? anchored : recordedSteps;

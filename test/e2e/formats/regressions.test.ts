@@ -1,10 +1,12 @@
 /** Stored failures and exported tests that earlier commits wrote still catch their bugs, and pass once fixed. */
 import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { replayFailure, type StoredFailure } from '../../../sim/search/stored/neighbourhood.ts';
 import { replayUnshrunk, type UnshrunkFailure } from '../../../sim/search/stored/unshrunk_failure.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
-import { readFailures } from '../../../sim/testing/failures_file.ts';
+import { readFailures, updateFailures } from '../../../sim/testing/failures_file.ts';
 import { project, scenarioOf } from '../../sim/runtimes/node/project.ts';
 import {
   fixtureNames,
@@ -28,7 +30,9 @@ function runTests(source: string, files: Readonly<Record<string, string>> = {}) 
   });
   const reports = out.split(/^(?=(?:not )?ok \d+ - )/m).slice(1);
   const outcomeOf = (report: string): string =>
-    report.startsWith('ok') ? 'ok' : (/scenario\/check|raft\/commit-quorum/.exec(report)?.[0] ?? report);
+    report.startsWith('ok')
+      ? 'ok'
+      : (/etcd\/progress|scenario\/check|raft\/commit-quorum/.exec(report)?.[0] ?? report);
   return { out, outcomes: reports.map(outcomeOf) };
 }
 
@@ -43,13 +47,17 @@ const fixedCounter = {
     }, 200);`,
 };
 
-describe.each(fixturesNamed(fixtureNames.failures))('the stored failures %s', (fixture) => {
+describe.each(fixturesNamed(/^stored\.seeds\.json$/))('the stored failures %s', (fixture) => {
   const stored = { 'testdata/stored.seeds.json': fixtureText(fixture) };
   const source = fixtureText('project/stored.test.mjs');
 
   it('have all their entries', () => {
     const { $version: _, ...tests } = JSON.parse(fixtureText(fixture));
-    expect(Object.fromEntries(readFailures(fixturePath(fixture)))).toEqual(tests);
+    const read = Object.fromEntries(readFailures(fixturePath(fixture)));
+    const withoutMarks = JSON.stringify(read, (key, value) =>
+      key === 'mayNeedMajorityCheck' ? undefined : value,
+    );
+    expect(JSON.parse(withoutMarks)).toEqual(tests);
   });
 
   it('catch their bugs', { tags: 'slow' }, () => {
@@ -76,6 +84,32 @@ describe.each(fixturesNamed(fixtureNames.failures))('the stored failures %s', (f
     const { out, outcomes } = runTests(source, { ...stored, ...fixedCounter });
     expect(outcomes).toEqual(Array(4).fill('ok'));
     expect(out).toMatch(/stored failure of seed \w+ \(scenario\/check\): exercised in/);
+  });
+});
+
+describe("the stored failures that need the recovery's partition of 0.1.0", { tags: 'slow' }, () => {
+  const source = fixtureText('project/quorum.test.mjs');
+  const written = fixtureText('3f2228e4/quorum.seeds.json');
+  const runWith = (text: string, test = source) => runTests(test, { 'testdata/stored.seeds.json': text });
+
+  it('are found by their entries, also once another test has rewritten the file', () => {
+    const path = join(project({ 'seeds.json': written }), 'seeds.json');
+    updateFailures(path, 'another test', () => []);
+    const rewritten = readFileSync(path, 'utf8');
+    expect(rewritten).toContain('"$version": 3');
+    const { out, outcomes } = runWith(rewritten);
+    expect(outcomes).toEqual(['etcd/progress', 'etcd/progress']);
+    expect(out.match(/recurred +with the faults in \S+, and a minority partitioned/g)).toHaveLength(2);
+  });
+
+  it('are not found by their seed, or by their faults alone', () => {
+    const { out, outcomes } = runWith(written.replace('"$version": 2', '"$version": 3'));
+    expect(outcomes).toEqual(['ok', 'ok']);
+    expect(out).toContain('did not recur');
+  });
+
+  it('pass after the fix', { tags: 'long' }, () => {
+    expect(runWith(written, source.replace(/bugs: .*/, '')).outcomes).toEqual(['ok', 'ok']);
   });
 });
 

@@ -176,6 +176,31 @@ describe('a new failure', () => {
     expect(entries()).toMatchObject([fixed, { seed: '2', violation: 'scenario/check' }]);
   });
 
+  it('does not replace the fault schedule of another bug with its seed', { tags: 'slow' }, async () => {
+    const faults = [{ atNs: 50_000_000, kind: 'kill', member: 1 }];
+    const fixed = { seed: '2', machines: ['worker-1', 'worker-2', 'worker-3'], faults };
+    store(fixed);
+    const script: Scenario['nemesis'] = function* (nemesis) {
+      yield* nemesis.untilLog('charged');
+      for (const each of nemesis.members) nemesis.kill(each);
+    };
+    const given = { ...billing({ active: [3] }), nemesis: script };
+    await expect(runTest(given, { seeds: 0 })).rejects.toThrow('scenario/check');
+    expect(entries()).toMatchObject([fixed, { seed: '2', violation: 'scenario/check' }]);
+  });
+
+  it('keeps what another process has stored for its seed meanwhile', { tags: 'slow' }, async () => {
+    const other = { seed: '2', machines: ['worker-1'], faults: [{ atNs: 1, kind: 'kill', member: 1 }] };
+    const script: Scenario['nemesis'] = function* (nemesis) {
+      if (entries().length === 0) store(other);
+      yield* nemesis.untilLog('charged');
+      for (const each of nemesis.members) nemesis.kill(each);
+    };
+    const options = { seeds: 1, from: 2 };
+    await expect(runTest({ ...billing(), nemesis: script }, options)).rejects.toThrow('scenario/check');
+    expect(entries()).toMatchObject([other, { seed: '2', violation: 'scenario/check' }]);
+  });
+
   it('keeps its fault schedule until it is shrunk, and that is replayed too', { tags: 'slow' }, async () => {
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 0 })).rejects.toThrow('scenario/check');
     expect(entries()).toMatchObject([{ faults: expect.any(Array) }]);

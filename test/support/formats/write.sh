@@ -23,6 +23,12 @@ failures() {
   cp testdata/stored.seeds.json "$out"
 }
 
+# Stored failures that need the partition with which 0.1.0 started the recovery phase. Later releases find none.
+quorum() {
+  SEEDS=20 fails node --test quorum.test.mjs >/dev/null
+  cp testdata/quorum.seeds.json "$out"
+}
+
 # Exported tests, of a program and of etcd.
 exported() {
   fails node --test single.test.mjs >/dev/null
