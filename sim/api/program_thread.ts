@@ -16,6 +16,8 @@ import { installLinux } from '../runtimes/node/linux.ts';
 import { installNetwork } from '../runtimes/node/net/bindings.ts';
 
 try {
+  // This is V8's default. The host's `--stack-trace-limit` applies to all threads.
+  Error.stackTraceLimit = 10;
   installLinux();
   installTurns();
   installTimers();

@@ -24,7 +24,7 @@ export const variables = {
   },
   Installation: {
     DETCD_CACHE_DIR:
-      'The directory for compiled code, Go builds and the database engines (default: `detcd` in `XDG_CACHE_HOME`, or else in `~/.cache`). An empty value turns the caching of compiled code off.',
+      'The directory for compiled code, temporary files, Go builds and the database engines (default: `detcd` in `XDG_CACHE_HOME`, or else in `~/.cache`). An empty value turns the caching of compiled code off.',
     DETCD_UNTESTED_NODE:
       'A major version of Node, such as `27`. It hides the warning that detcd is not tested on that version.',
   },

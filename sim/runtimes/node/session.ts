@@ -24,6 +24,7 @@ import { currentCoverage } from './code_coverage/counts.ts';
 import { addInputs, type HostInput, type InputLog, inputsOf } from '../../host/inputs.ts';
 import type { ProgramFiles } from './launch/executable.ts';
 import { spinErrorName, turnSecondsMax, type WorkerCalls, type WorldCalls } from './protocol.ts';
+import { threadVariablesOf } from './thread_variables.ts';
 
 /** The maximum wall time for starting the worker thread. */
 const startupMsMax = 120_000;
@@ -77,15 +78,7 @@ class WorkerThread {
     this.worker = startThread('program', {
       workerData: { port: port2, shared, lifeline: lifeline.port2, youngBytes: youngBytesOf(youngMebibytes) },
       transferList: [port2, lifeline.port2],
-      // Node's own report would have the offsets of transformed code, and the runs that are not counted. Its
-      // debug output would go to the stderr of the program that is running.
-      env: {
-        NODE_V8_COVERAGE: '',
-        NODE_DEBUG: '',
-        DETCD_INSPECT: this.inspectPort ?? '',
-        // The thread cannot see that coverage is on, and exact counts need freshly compiled code.
-        ...(process.env['NODE_V8_COVERAGE'] && { NODE_DISABLE_COMPILE_CACHE: '1' }),
-      },
+      env: { ...threadVariablesOf(process.env), DETCD_INSPECT: this.inspectPort ?? '' },
       // See internals.ts.
       execArgv: ['--expose-internals'],
       resourceLimits: { maxYoungGenerationSizeMb: youngMebibytes },

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import thread from 'node:process';
 import { asDetcd } from '../../../host/host_calls.ts';
 import { type Flag, splitFlags } from '../../flags.ts';
-import { mainNameOf, nodeValueFlags, splitNodeOptions } from './flags.ts';
+import { joinNodeOptions, mainNameOf, nodeValueFlags, splitNodeOptions } from './flags.ts';
 
 /** Node would act on these before it prints its version, or read their files from the host. */
 const actingFlag =
@@ -15,7 +15,6 @@ const actingFlag =
 const problems = new Map<string, string | undefined>();
 
 const isActing = ({ name }: Flag): boolean => actingFlag.test(mainNameOf(name));
-const quote = (word: string): string => `"${word.replaceAll(/["\\]/g, '\\$&')}"`;
 
 /** Returns the reason why Node would refuse to start with these flags, with its fix. */
 export function findFlagProblem(
@@ -31,7 +30,7 @@ export function findFlagProblem(
   if (banned !== undefined) return formatProblem(`${banned.name} is not allowed in NODE_OPTIONS`);
   const [options = [], args = []] = [inherited, own].map((flags) => flags.filter((flag) => !isActing(flag)));
   if ([...options, ...args].every(isCommon)) return undefined;
-  const NODE_OPTIONS = options.flatMap(({ words }) => words.map(quote)).join(' ');
+  const NODE_OPTIONS = joinNodeOptions(options);
   const words = args.flatMap((flag) => flag.words);
   return problems.getOrInsertComputed(JSON.stringify([NODE_OPTIONS, words]), () => {
     const { status, stderr } = asDetcd(() =>

@@ -27,6 +27,13 @@ export function splitNodeOptions(text = ''): string[] {
   );
 }
 
+const quote = (word: string): string => `"${word.replaceAll(/["\\]/g, '\\$&')}"`;
+
+/** Returns the value of NODE_OPTIONS that has these flags. */
+export function joinNodeOptions(flags: readonly Flag[]): string {
+  return flags.flatMap(({ words }) => words.map(quote)).join(' ');
+}
+
 /**
  * Returns the flags of a Node process, by their main names: those in NODE_OPTIONS, and then those on its
  * command line. A flag that a later one negates is left out.
