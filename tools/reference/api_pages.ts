@@ -13,7 +13,7 @@ const topics = {
     title: 'Options of simTest()',
     introduction:
       'Import `simTest` from `detcd/vitest` under vitest, and from `detcd` under Jest and node:test. It takes [the options of the test](@SimTestOptions) and [the fields of a scenario](@Scenario). Your checks receive [the state of the run](@RunState).',
-    names: 'SimTest SimTestOptions Scenario RunState',
+    names: 'SimTest SimTestFunction SimTestOptions Scenario RunState',
   },
   node: {
     title: 'Options of node()',
