@@ -5,6 +5,9 @@ import { type Client, node, type Scenario, unique } from '../../../sim/api/libra
 import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
 import { loader } from '../../../cli/shared/run_selection.ts';
+import { hideFailureNotices } from './quiet_notices.ts';
+
+hideFailureNotices();
 
 const serve = (handler: string, listen = '80'): string =>
   `require('http').createServer((request, response) => { ${handler} }).listen(${listen});`;
@@ -153,7 +156,7 @@ const useless: [name: string, programs: Record<string, string>, Scenario, cause:
     ],
   ];
 
-it.each(useless)('does not pass if %s', async (...[, programs, fields, cause, options]) => {
+it.each(useless)('does not pass if %s', { tags: 'slow' }, async (...[, programs, fields, cause, options]) => {
   const outcome = await outcomeOf(programs, fields, typeof options === 'object' ? options : {});
   expect(outcome).not.toContain('PASSED');
   expect(outcome).toContain(cause);
@@ -161,6 +164,7 @@ it.each(useless)('does not pass if %s', async (...[, programs, fields, cause, op
 
 it.each([`'[billing] charged', { invoice: 1 }`, String.raw`'\x1b[32minfo\x1b[39m: charged {"invoice":1}'`])(
   'finds a double charge that is logged as %s',
+  { tags: 'slow' },
   async (log) => {
     expect(await outcomeOf({ app: chargeEverySecond(log) }, chargedOnce)).toContain(
       'invoice 1 occurred twice',
@@ -168,16 +172,20 @@ it.each([`'[billing] charged', { invoice: 1 }`, String.raw`'\x1b[32minfo\x1b[39m
   },
 );
 
-it('a useful test passes without a warning, if it declares that a key is never found', async () => {
-  const store = serve(`response.statusCode = request.url === '/kv/absent' ? 404 : 200; response.end()`);
-  const fields = requests(['GET', 'http://api/kv/a'], ['GET', 'http://api/kv/absent']);
-  const operationKind = (_: unknown, kind: string) => (kind === 'GET /kv/absent' ? null : kind);
-  expect(await outcomeOf({ api: store }, { ...fields, operationKind })).toMatch(
-    /^PASSED {2}it works: 3 seeds\n {2}faults +none\n {2}operations \d+ of \d+ served\n {2}outage +none\n(?: {2}routes that .*\n){2}$/,
-  );
-});
+it(
+  'a useful test passes without a warning, if it declares that a key is never found',
+  { tags: 'slow' },
+  async () => {
+    const store = serve(`response.statusCode = request.url === '/kv/absent' ? 404 : 200; response.end()`);
+    const fields = requests(['GET', 'http://api/kv/a'], ['GET', 'http://api/kv/absent']);
+    const operationKind = (_: unknown, kind: string) => (kind === 'GET /kv/absent' ? null : kind);
+    expect(await outcomeOf({ api: store }, { ...fields, operationKind })).toMatch(
+      /^PASSED {2}it works: 3 seeds\n {2}faults +none\n {2}operations \d+ of \d+ served\n {2}outage +none\n(?: {2}routes that .*\n){2}$/,
+    );
+  },
+);
 
-describe('the root cause comes first', () => {
+describe('the root cause comes first', { tags: 'slow' }, () => {
   const caller = `fetch('http://api/');`;
   const crashesLater = `setTimeout(() => { throw new Error('no config'); }, 300);`;
   const crash = { id: 'process/no-failure', fields: { machine: 'api', text: 'no config' } };
