@@ -57,6 +57,9 @@ export async function failuresOf(sql: Sql, only: number | null = null): Promise<
   }));
 }
 
+/** One of the results that a range keeps. Its batches replay no stored failure. */
+export type LatestResult = Omit<SwarmResult, 'hasRecurred'>;
+
 /** The arguments of a range's runs. `list` is the path of its known failures. */
 interface RangeArguments {
   readonly scenario: string;
@@ -81,7 +84,7 @@ async function pageData(db: Database, report: FleetReport): Promise<string> {
     'read only',
   );
   const subjects = ranges.map((range) => {
-    const runs = (JSON.parse(range.latest) as unknown[]).map(migrateResult) as SwarmResult[];
+    const runs = (JSON.parse(range.latest) as unknown[]).map(migrateResult) as LatestResult[];
     const address = namesFile(range.scenario) ? range.scenario : undefined;
     const tally = tallySubject(runs, { address, commandOf: ({ seed }) => commandFor(range, seed) });
     return { name: range.scenario, status: verdictOf(runs, 'sample').outcome, tally };

@@ -12,7 +12,7 @@ import { grouped } from '../../sim/base/format_values.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatVerdict, styleFor } from '../../sim/report/format.ts';
-import { redactedDifference } from '../../sim/report/redaction.ts';
+import { compareRuns } from '../../sim/pool/confirm.ts';
 import { ranOutOfMemory } from '../../sim/trace/run_info.ts';
 import { execute } from './run.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -57,7 +57,8 @@ export function checkDeterminism([name = '', ...more]: readonly string[], flags:
   }
   const third = digestInNewProcess([name, ...runArguments(flags)]);
   const digests = { first: first.digest, second: second.digest, newProcess: third };
-  const same = first.digest === second.digest && first.digest === third;
+  const divergence = compareRuns(request, one, two);
+  const same = divergence === undefined && first.digest === third;
   if (json) {
     const { traceEvents } = first.summary;
     printJson({ scenario: scenario.name, seed: request.seed, same, digests, traceEvents });
@@ -67,8 +68,7 @@ export function checkDeterminism([name = '', ...more]: readonly string[], flags:
     print(`  first run    ${digests.first}`);
     print(`  second run   ${digests.second}`);
     print(`  new process  ${digests.newProcess}`);
-    if (first.digest !== second.digest)
-      for (const line of redactedDifference(request.scenario, one, two)) print(`  ${line}`);
+    for (const { message } of divergence?.details ?? []) print(`  ${message}`);
     print(
       same
         ? formatVerdict('passed', 'all three runs are identical', style)

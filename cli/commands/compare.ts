@@ -59,10 +59,11 @@ export function defineCompare(command: CliCommand): void {
 function compare(names: string[], flags: SwarmFlags & { readonly vary?: Variation }): Promise<number> {
   const variants = withSameStreams(variantsOf(names, flags.vary));
   // An empty `out` claims no directory before every variant has been validated.
-  const swarms = variants.map(({ label, address, flags: own }, index) => ({
-    ...swarmOptions([address], { ...flags, ...own, canary: false, out: '' }),
-    variant: { label, index, count: variants.length },
-  }));
+  const swarms = variants.map(({ label, address, flags: own }, index) => {
+    // A variant may be a control, which need not reach the goals.
+    const swarm = swarmOptions([address], { ...flags, ...own, canary: false, goalRuns: 0, out: '' });
+    return { ...swarm, labels: { ...swarm.labels, variant: { label, index, count: variants.length } } };
+  });
   const first = resultsPath('results.jsonl', flags, 'runs', 'compare');
   if (flags.out !== undefined && existsSync(first))
     throw new UsageError(`--out: ${flags.out} already has results. Choose another folder.`);

@@ -31,7 +31,8 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
 import { formatRunReport, runJson } from '../shared/run_report.ts';
 import { reproduceCommand, showCommand } from '../../sim/report/command_lines.ts';
-import { explainModuleState } from '../../sim/pool/confirm.ts';
+import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
+import { examineRun } from '../../sim/pool/confirm.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
 import { shellQuote } from '../../core/host/printing.ts';
@@ -42,7 +43,6 @@ import { redactedInfo, settingsOf } from '../../sim/report/redaction.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
-import { withLeakWarnings } from '../../sim/search/leaks.ts';
 import { wantsDebugger, withDebugger } from '../../sim/runtimes/node/session.ts';
 import { programOutputOf } from '../../sim/report/program_output.ts';
 import { withOutput } from '../../sim/pool/seed_console.ts';
@@ -151,17 +151,20 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
   return runExitCode(file.info.verdict);
 }
 
-/** Adds what only replays show: leaks, source lines, and the explanation of a failure. */
+/** Adds what only replays show: nondeterminism, leaks, source lines, and the explanation of a failure. */
 function examine(
   request: RunRequest,
   { file: executed, capture }: TimedRun,
   { out }: OutputFlags,
   reproduce: string,
 ): RunFile {
-  const earned = withVacuityCheck(
-    withProgress('check', 'looking for leaks', () => withLeakWarnings(request, executed)),
+  const isRepeated = !isBuiltIn(request.scenario);
+  const { file, divergence } = withProgress('check', 'repeating the run', () =>
+    examineRun(request, executed, { isRepeated }),
   );
-  const checked = withProgress('check', 'repeating the run', () => explainModuleState(request, earned));
+  // No replay can explain a run that does not repeat.
+  if (divergence !== undefined) return redacted(request, file);
+  const checked = withVacuityCheck(file);
   const complete = out === false ? explained : detailed;
   return withExplainProgress((explaining) =>
     complete(request, checked, { ...explaining, reproduce }, capture),

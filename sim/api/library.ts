@@ -1,7 +1,7 @@
 /**
- * The `detcd` entry point: `run`, `replay` and `shrink` as functions, and `simTest` for node:test and Jest.
+ * The `detcd` entry point: `search`, `run`, `replay` and `shrink`, and `simTest` for node:test and Jest.
  *
- * The three functions are synchronous. They print nothing, and write files only when you call `save`. A run
+ * Only `search` is asynchronous. The functions print nothing, and write files only when you call `save`. A run
  * with a violation is a normal result. Invalid input throws UsageError.
  */
 import * as z from 'zod';
@@ -26,7 +26,8 @@ import type { KnownFailureCount } from '../trace/known_failure.ts';
 import type { LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
-import { explainModuleState } from '../pool/confirm.ts';
+import { withExperiments } from '../pool/experiments.ts';
+import { examineRun } from '../pool/confirm.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { redactedDifference, redactedInfo, redactorOf } from '../report/redaction.ts';
 import { readRunFile, writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
@@ -41,7 +42,6 @@ import { explained, explainedShrunk } from '../report/explained_run.ts';
 import { formatMarkdown, formatText } from '../report/failure_document.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import { warnOfUntestedNode } from '../runtimes/node/versions.ts';
-import { withLeakWarnings } from '../search/leaks.ts';
 import { withConfigFile } from '../load/etcd_config_file.ts';
 import { withOutput } from '../pool/seed_console.ts';
 import { faultsOf } from '../faults/registry.ts';
@@ -62,6 +62,7 @@ export type { RedisReply, RedisState } from '../services/redis/queries.ts';
 export { redis } from '../services/redis/service.ts';
 export * from './browser.ts';
 export type { SimTest, SimTestFunction } from '../testing/sim_test.ts';
+export { search, type SearchOptions, type SearchPlan, type SearchResult, type SeedResult } from './search.ts';
 // With `declaration` set, TypeScript must name the type of an exported scenario. It finds the names only in
 // entry points that it has loaded.
 export type {} from '../../scenarios/api.ts'; // oxlint-disable-line unicorn/require-module-specifiers
@@ -143,7 +144,7 @@ export interface Run {
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
   /**
-   * Explains the first violation, which takes up to 5 replays. Credentials are redacted. Returns null if the
+   * Explains the first violation, which takes up to 5 replays and the experiments. Credentials are redacted. Returns null if the
    * run has no violation or millions of events. Throws UsageError if it does not replay exactly.
    */
   explain(): RunExplanation | null;
@@ -184,7 +185,8 @@ export interface ShrunkRun extends Run {
 }
 
 /**
- * Runs a scenario from a seed and checks it. Throws UsageError if the scenario or an option is invalid.
+ * Runs a scenario once from a seed and checks it. To check that it is deterministic, use `search`. Throws
+ * UsageError if the scenario or an option is invalid.
  *
  * @example
  * import { node, run } from 'detcd';
@@ -200,8 +202,8 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
   const seeded = { scenario: load(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
   const { request: printing, file: finished } = runSeed(withOutput(seeded));
   const request = { ...printing, console: undefined };
-  const file = withLeakWarnings(request, finished);
-  return resultOf(withVacuityCheck(explainModuleState(request, file)), request, {});
+  const { file } = examineRun(request, finished, { isRepeated: false });
+  return resultOf(withVacuityCheck(file), request, {});
 }
 
 /**
@@ -288,9 +290,17 @@ function resultOf<More extends object>(
     obstacles = [],
   } = redactedInfo(request.scenario, file);
   const { passed, violations, knownFailures = [], checks } = verdict;
-  let saved: RunFile | undefined;
-  const complete = (): RunFile => (saved ??= explainFile());
-  const save = (folder: string): WrittenFiles => writeRunFiles(folder, complete());
+  let first: RunFile | undefined;
+  let narrowed: RunFile | undefined;
+  const complete = (): RunFile => {
+    first ??= explainFile();
+    return (narrowed ??= withExperiments(request, file, first) ?? first);
+  };
+  const save = (folder: string): WrittenFiles => {
+    const before = narrowed ?? (first ??= explainFile());
+    const written = writeRunFiles(folder, before);
+    return complete() === before ? written : writeRunFiles(folder, complete());
+  };
   const explain = (): RunExplanation | null => {
     const { info } = complete();
     const { explanation: data } = info;

@@ -8,8 +8,8 @@ import { type LoadedScenario, ScenarioLoader, type ScenarioReference } from '../
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 import { candidateResultOf } from '../search/shrink/candidates.ts';
 import { simulate } from '../search/replays.ts';
-import { encodeRunFile, type RunFile } from '../trace/codec.ts';
-import { runOne } from '../pool/swarm_runs.ts';
+import { encodeRunFile } from '../trace/codec.ts';
+import { executeRun } from '../pool/execute_run.ts';
 import { speculatively } from '../watchdog/watchdog.ts';
 import type {
   CandidateReply,
@@ -51,21 +51,17 @@ function perform(task: SeedTask | CandidateTask): void {
   else {
     const scenario = scenarioOf(task.scenario);
     const run = (): SeedReply => {
-      let bytes: Uint8Array | undefined;
       const coverage = task.hasCoverage ? [] : undefined;
-      const onFile = (file: RunFile): void => {
-        if (task.keepsTrace) bytes = encodeRunFile(file);
-      };
       let output = '';
       const console = consoleOfSeed(scenario, task.run.seed, (text) => (output += text));
-      const { settings, limitMs, isSingleRun } = task;
-      const result = runOne(task.run, scenario, settings, {
-        onFile,
+      const { settings, limitMs, isRepeated } = task;
+      const { result, file } = executeRun(task.run, scenario, settings, {
         coverage,
         limitMs,
         console,
-        isSingleRun,
+        isRepeated,
       });
+      const bytes = task.keepsTrace && file !== null && encodeRunFile(file);
       return {
         result,
         ...(bytes && { bytes }),

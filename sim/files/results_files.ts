@@ -73,7 +73,7 @@ export function resultsFiles(path: string): string[] {
  * which removes an incomplete last line.
  */
 export class ResultsWriter {
-  private readonly path: string;
+  readonly path: string;
   private readonly file: number;
   private readonly fingerprints: Map<string, FingerprintUnion>;
   private readonly checkedBefore = new Map<string, SwarmResult['checked']>();
@@ -91,11 +91,6 @@ export class ResultsWriter {
     // The viewer recognizes the file by its first bytes.
     const { kind, ...fields } = session;
     this.write({ kind, ...fields, stamp: stampOf(dirname(path)) });
-  }
-
-  /** Whether this session's results are of several versions of the code. */
-  get hasConflict(): boolean {
-    return [...this.fingerprints.values()].some(({ conflicts }) => conflicts.length > 0);
   }
 
   add(result: SwarmResult): void {

@@ -123,6 +123,7 @@ class Load {
     checkNotProgram(call);
     if (this.calls++ >= callsMax) return call.perform();
     const outcome = outcomeOf(call.perform);
+    noteDataFile(call);
     if (!isRead(call)) {
       this.hasChanged = true;
       const stored = call.name === 'openSync' && 'value' in outcome ? { value: recordedDescriptor } : outcome;
@@ -147,6 +148,24 @@ class Load {
     }
     for (const [key, results] of this.changes) recorded.set(key, results);
   }
+}
+
+/** Code is among a scenario's sources, and stored failures are detcd's own. */
+const notData = /\.[cm]?[jt]sx?$|\.seeds\.json$|[\\/]node_modules[\\/]/;
+
+function noteDataFile(call: Call): void {
+  const path = pathOf(call.args[0]);
+  if (path === undefined || kindOfRead(call.name) !== 'content' || !isRead(call) || notData.test(path))
+    return;
+  // To hash a pipe or a device would consume its data.
+  const stat = outcomeOf(() => fs.statSync(path).isFile());
+  if (!('value' in stat) || stat.value !== true) return;
+  state.dataFiles.set(resolve(path), currentInput('content', resolve(path)));
+}
+
+/** Returns the files besides code that the loads of this thread have read, as they were then. */
+export function dataFilesOfLoads(): HostInput[] {
+  return [...state.dataFiles.values()];
 }
 
 const trackedReads = new HostCache<void>();
@@ -185,6 +204,8 @@ function replayPolicy(): Policy {
 
 interface State {
   readonly recorded: Map<string, readonly string[]>;
+  /** By absolute path. */
+  readonly dataFiles: Map<string, HostInput>;
   /** It follows an evaluation across a top-level await. */
   readonly policies: AsyncLocalStorage<Policy>;
   /** The load of the modules that have imported detcd, such as a test file. */
@@ -203,6 +224,7 @@ const knownState = Reflect.get(fs, stateKey) as State | undefined;
 const state: State = Object.assign(
   knownState ?? {
     recorded: new Map(),
+    dataFiles: new Map(),
     policies: new AsyncLocalStorage<Policy>(),
     isFollower: false,
     isInCall: false,

@@ -10,7 +10,7 @@ import {
   swarmRuns,
   withoutFingerprint,
 } from '../search/swarm.ts';
-import { optionsFor } from './swarm_runs.ts';
+import { optionsFor } from './execute_run.ts';
 import { type Runner, type RunOutcome, type RunSettings, type SeedJob, terminatesId } from './worker_pool.ts';
 
 export interface Campaign {
@@ -23,17 +23,14 @@ export interface Campaign {
   readonly runLimitMs: number;
   /** The results of earlier sessions (default: none). Those runs are skipped. */
   readonly before?: readonly SwarmResult[];
+  /** Whether a run is repeated if it passes (default: none is). It is called once for each run. */
+  readonly isRepeated?: (run: SwarmRun) => boolean;
   /** The wall time after which no new run starts (default: no limit). */
   readonly timeMs?: number;
   /** Whether no new run starts after this result (default: never). */
   readonly stopsAfter?: (result: SwarmResult) => boolean;
   /** Called with the code coverage of each run (default: it is not collected). */
   readonly onCoverage?: ((coverage: Coverage) => void) | undefined;
-}
-
-/** Returns the runs of a plan, in order. */
-export function plannedRuns(plan: Campaign['plan']): IterableIterator<SwarmRun, void> {
-  return 'scenarios' in plan ? swarmRuns(plan) : plan.values();
 }
 
 /** Whether a run has failed that is not a canary, which is expected to. */
@@ -65,7 +62,7 @@ export async function runCampaign(
   const done = new Set(before.map(runKey));
   const results: SwarmResult[] = [];
   const startMs = performance.now();
-  const runs = plannedRuns(plan);
+  const runs = 'scenarios' in plan ? swarmRuns(plan) : plan.values();
   let isStopped = false;
   const next = (): SwarmRun | null => {
     if (stop.requested || isStopped || performance.now() - startMs >= timeMs) return null;
@@ -81,6 +78,7 @@ export async function runCampaign(
         scenario: scenarioOf(run),
         settings,
         run,
+        isRepeated: campaign.isRepeated?.(run) === true,
         hasCoverage: campaign.onCoverage !== undefined,
       };
       // Each runner handles one run at a time. The parallelism comes from having several runners.

@@ -1,66 +1,112 @@
 /**
- * Confirms a failure before it is reported. A run must be a function of its seed, so a failure that does not
- * recur in a fresh context says nothing about the program. It shows that state leaks from one run to the
- * next.
+ * The checks of a run that take further runs: determinism, leaks, and the hint at module state.
+ *
+ * A run must be a function of its seed. So a search repeats the first pass of each scenario, and each failure
+ * that it reports. A run that does not recur says nothing about the program. It shows that state leaks from
+ * one run to the next.
  */
-import { msg } from '../base/message.ts';
+import { msg, verbatim } from '../base/message.ts';
 import { noSpin } from '../run/machines/spin.ts';
-import { originOf, withOrigin } from '../run/scenario/origin.ts';
+import type { LoadedScenario } from '../load/loader.ts';
+import { isBuiltIn, originOf, withOrigin } from '../run/scenario/origin.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
 import { retireWorker } from '../runtimes/node/session.ts';
+import { withLeakWarnings } from '../search/leaks.ts';
 import type { Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
+import { differentCode, FingerprintUnion, sameCodeId } from '../trace/fingerprint.ts';
 import { hintDetail, createViolation, type Violation, violationKey } from '../trace/violation.ts';
 import { redactedDifference } from '../report/redaction.ts';
 import { ranOutOfMemory } from '../trace/run_info.ts';
 
-/** The violation that replaces the verdict of a seed whose runs differ. */
-export function notReproducible(seed: string): Violation {
-  const id = 'run/deterministic';
-  return createViolation(
-    { id },
-    msg('run/diverged', 'Nondeterminism detected: two runs of seed {seed} diverge.', { seed }),
-    0,
-    {
-      details: [
-        msg(
-          'run/state-outside-program',
-          'The usual cause is state outside the program, such as a variable of the test file or a global. Runs and machines share it, and no crash clears it. Declare it inside the program or the script that uses it.',
-        ),
-      ],
-    },
+const deterministic = { id: 'run/deterministic', guarantee: 'Two runs of one seed are identical.' };
+
+/** Returns the violation that replaces the verdict of a seed whose runs differ in these lines. */
+export function notReproducible(seed: string, difference: readonly string[] = []): Violation {
+  const cause = msg(
+    'run/state-outside-program',
+    'The usual cause is state outside the program, such as a variable of the test file or a global. Runs and machines share it, and no crash clears it. Declare it inside the program or the script that uses it.',
   );
+  const message = msg('run/diverged', 'Nondeterminism detected: two runs of seed {seed} diverge.', { seed });
+  return createViolation(deterministic, message, 0, { details: [cause, ...difference.map(verbatim)] });
+}
+
+/** Whether a violation is one that `compareRuns` returns. */
+export const hasDiverged = ({ id }: Violation): boolean => id === deterministic.id || id === sameCodeId;
+
+/** Whether a scenario has functions of the user's, which could keep state from one run to the next. */
+export const mayDiverge = (scenario: LoadedScenario): boolean =>
+  scenario.origin.isGoTest !== true && !isBuiltIn(scenario);
+
+/** The options of `examineRun`. */
+export interface Examination {
+  /** Whether to repeat the run if it has passed. */
+  readonly isRepeated: boolean;
+  /** Returns false once the search for leaks must give up (default: never). */
+  readonly hasTime?: () => boolean;
 }
 
 /**
- * Repeats a run. Returns lines that explain how it differs from `file`, or null if it does not. With
- * `replays`, the same repetition also records the run for its explanation.
+ * Completes a finished run, for every entry point. `divergence` is set if its repetition differs, and is then
+ * also the violation of `file`.
  */
-export function findDivergence(request: RunRequest, file: RunFile, replays?: Replays): string[] | null {
-  if (ranOutOfMemory(file.info)) return null;
+export function examineRun(
+  request: RunRequest,
+  file: RunFile,
+  { isRepeated, hasTime }: Examination,
+): { readonly file: RunFile; readonly divergence?: Violation } {
+  const { verdict } = file.info;
+  if (!verdict.passed) return { file: explainModuleState(request, file) };
+  const divergence = isRepeated ? findDivergence(request, file) : undefined;
+  if (divergence === undefined) return { file: withLeakWarnings(request, file, hasTime) };
+  const isFailure = divergence.id === deterministic.id;
+  const check = isFailure
+    ? ({ status: 'violated' } as const)
+    : ({ status: 'unknown', detail: divergence } as const);
+  const replaced = {
+    ...verdict,
+    passed: false,
+    violations: isFailure ? [divergence] : [],
+    checks: [...verdict.checks, { ...deterministic, ...check }],
+  };
+  return { file: { ...file, info: { ...file.info, verdict: replaced } }, divergence };
+}
+
+/**
+ * Repeats a run, and returns how it differs from `file`, if it does. With `replays`, the same repetition also
+ * records the run for its explanation.
+ */
+export function findDivergence(request: RunRequest, file: RunFile, replays?: Replays): Violation | undefined {
+  if (ranOutOfMemory(file.info)) return undefined;
   // Node programs share a worker thread, so a failure is repeated in a new one.
   if (!file.info.verdict.passed) retireWorker();
-  const second = replays?.repeatOriginal() ?? runScenario(request);
-  // The first run's trace takes some of the second's memory.
-  if (ranOutOfMemory(second.info)) return null;
-  const isSameTrace = second.info.digest === file.info.digest;
-  if (isSameTrace && outcomeOf(second) === outcomeOf(file)) return null;
+  const divergence = compareRuns(request, file, replays?.repeatOriginal() ?? runScenario(request));
   // Only a plain run can show that the scenario is to blame, and not the recorder.
-  if (replays !== undefined) return findDivergence(request, file);
-  const { conflicts } = new FingerprintUnion([file.info.fingerprint, second.info.fingerprint]);
-  if (conflicts.length > 0) return [`${differentCode(conflicts).message}. Run it again.`];
-  const { message, details } = notReproducible(request.seed);
-  return [
-    message,
-    ...details.map((detail) => detail.message),
-    ...(isSameTrace
+  return divergence && replays ? findDivergence(request, file) : divergence;
+}
+
+/** Returns how two runs of a request differ, if they do. Its id is `sameCodeId` if the code has changed. */
+export function compareRuns(request: RunRequest, first: RunFile, second: RunFile): Violation | undefined {
+  // The first run's trace takes some of the second's memory.
+  if (ranOutOfMemory(second.info)) return undefined;
+  const isSameTrace = second.info.digest === first.info.digest;
+  if (isSameTrace && outcomeOf(second) === outcomeOf(first)) return undefined;
+  const { conflicts } = new FingerprintUnion([first.info.fingerprint, second.info.fingerprint]);
+  if (conflicts.length > 0)
+    return createViolation(
+      { id: sameCodeId },
+      verbatim(`${differentCode(conflicts).message}. Run it again.`),
+      0,
+    );
+  return notReproducible(
+    request.seed,
+    isSameTrace
       ? ['the events are the same, but the verdicts differ']
-      : redactedDifference(request.scenario, file, second)),
-  ];
+      : redactedDifference(request.scenario, first, second),
+  );
 }
 
 function outcomeOf({ info: { verdict } }: RunFile): string {
@@ -72,7 +118,7 @@ function outcomeOf({ info: { verdict } }: RunFile): string {
  * own copy of them, but the author may expect the machines to share them. To find out, this repeats the run
  * with shared variables and compares the traces.
  */
-export function explainModuleState(request: RunRequest, file: RunFile): RunFile {
+function explainModuleState(request: RunRequest, file: RunFile): RunFile {
   const { info } = file;
   const [first, ...others] = info.verdict.violations;
   const { reload, reloadMachines } = originOf(request.scenario) ?? {};

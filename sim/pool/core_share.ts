@@ -5,8 +5,9 @@
  * cores.
  */
 import { lstatSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { availableParallelism, tmpdir, totalmem } from 'node:os';
+import { availableParallelism, hostname, totalmem } from 'node:os';
 import { join } from 'node:path';
+import { scratchFolder } from '../host/disk_cache.ts';
 import { threadId } from 'node:worker_threads';
 import { ignoringErrors, isRunning } from '../files/leftovers.ts';
 
@@ -29,7 +30,10 @@ export class CoreShare {
   private readonly name = `${process.pid}-${threadId}-${++claimCount}`;
   private known = { jobs: 1, atMs: -Infinity };
 
-  constructor(cores = usableCores(), folder = join(tmpdir(), `detcd-cores-${process.getuid?.() ?? 0}`)) {
+  constructor(
+    cores = usableCores(),
+    folder = join(scratchFolder(), `detcd-cores-${hostname()}-${process.getuid?.() ?? 0}`),
+  ) {
     this.cores = cores;
     this.folder = ignoringErrors(() => {
       mkdirSync(folder, { recursive: true, mode: 0o700 });

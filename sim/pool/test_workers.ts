@@ -14,7 +14,7 @@ import { UsageError } from '../base/usage_error.ts';
 import type { LoadedRequest, LoadedScenario } from '../load/loader.ts';
 import type { ParallelRunner, Search } from '../search/shrink/candidates.ts';
 import { attemptsDefault } from '../search/shrink/shrink.ts';
-import type { SwarmResult } from '../search/swarm.ts';
+import { isSameResult, type SwarmResult } from '../search/swarm.ts';
 import { CoreShare } from './core_share.ts';
 import type { SeedCoverage } from './seed_coverage.ts';
 import { ShrinkThreads } from './shrink_pool.ts';
@@ -30,7 +30,7 @@ export interface TestWorkersOptions {
   /** Gets the code coverage of the seeds that pass (default: it is not collected). */
   readonly coverage?: SeedCoverage | undefined;
   /** Gets what the seeds that pass have printed (default: it is dropped). */
-  readonly output?: SeedOutput;
+  readonly output?: SeedOutput | undefined;
   /** Called once, with the reason, if the test must go on without workers. */
   readonly onUnusable: (reason: string) => void;
 }
@@ -87,8 +87,7 @@ export class TestWorkers {
         void this.runOn(job, reference.seed).then((outcome) => {
           if (!this.started.includes(job)) return;
           if (outcome.kind === 'lost') this.giveUp(outcome.violation.message);
-          else if (outcome.result.passed && outcome.result.digest === reference.digest)
-            job.state = 'verified';
+          else if (isSameResult(outcome.result, reference)) job.state = 'verified';
           else this.giveUpAt(outcome.result);
         });
       }
@@ -178,7 +177,6 @@ export class TestWorkers {
       settings,
       run: { scenario: scenario.name, seed, canary: false },
       hasCoverage: coverage !== undefined,
-      isSingleRun: true,
     });
     job.open--;
     // Outside its runner, a test's scenario may have a longer name.

@@ -39,8 +39,8 @@ export interface SeedJob {
   readonly keepsTrace?: boolean;
   /** Whether the outcome has the code coverage of the run's Node programs (default false). */
   readonly hasCoverage?: boolean;
-  /** Leaves out the replays that look for leaks and explain a failure (default false). */
-  readonly isSingleRun?: boolean;
+  /** Whether a pass is repeated, to check that it is deterministic (default false). */
+  readonly isRepeated?: boolean;
 }
 
 /** Executes one run at a time. */
@@ -60,7 +60,7 @@ export interface SeedTask {
   readonly limitMs: number;
   readonly keepsTrace: boolean;
   readonly hasCoverage: boolean;
-  readonly isSingleRun: boolean;
+  readonly isRepeated: boolean;
 }
 
 /** The reply to a `SeedTask`. */
@@ -131,7 +131,7 @@ export class PoolThread implements Runner {
    * wait for the result.
    */
   run(
-    { scenario, settings, run, keepsTrace = false, hasCoverage = false, isSingleRun = false }: SeedJob,
+    { scenario, settings, run, keepsTrace = false, hasCoverage = false, isRepeated = false }: SeedJob,
     limitMs = Infinity,
   ): Promise<RunOutcome> {
     const connection = this.post({
@@ -142,7 +142,7 @@ export class PoolThread implements Runner {
       limitMs,
       keepsTrace,
       hasCoverage,
-      isSingleRun,
+      isRepeated,
     });
     const startMs = performance.now();
     const reason = msg('run/timed-out', 'the run exceeded {seconds} s of wall time', {

@@ -2,8 +2,10 @@
  * Merges the results of a campaign's shards, and formats them as JSON. It uses no Node.js API, because the
  * viewer shows the same numbers. swarm_text.ts formats them for the terminal.
  */
+import { shellQuote } from '../../core/host/printing.ts';
 import { failpointSites } from '../../core/server/config.ts';
-import { failureReasons, type SwarmResult, type SwarmTally, tally } from '../search/swarm.ts';
+import { failureReasons, type GoalRuns } from '../search/search_verdict.ts';
+import { type SwarmResult, type SwarmTally, tally } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
 import { plural } from './format.ts';
 import { type MetricRow, type MetricTable, tabulateMetrics } from '../trace/summary/comparison.ts';
@@ -18,10 +20,10 @@ import {
 } from '../search/swarm_results.ts';
 import { differentCode, ownBuildName } from '../trace/fingerprint.ts';
 import type { KnownFailure } from '../trace/known_failure.ts';
-import { interrupted, type TestVerdict, verdictOf } from '../run/verdict/verdict.ts';
-import { hasFaults, lostSubject } from '../run/verdict/tested_something.ts';
+import { interrupted, type RunResult, type TestVerdict, verdictOf } from '../run/verdict/verdict.ts';
+import { hasFaults, lostSubject, type Scope } from '../run/verdict/tested_something.ts';
 import type { Reason } from '../trace/summary/outcome.ts';
-import { msg } from '../base/message.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
 import { builtInProfiles } from '../services/profiles.ts';
 
@@ -32,7 +34,7 @@ export interface CampaignResults {
   readonly metrics: MetricTable;
   /** The labels of a comparison's variants, with the baseline first. Empty for a swarm. */
   readonly variants: readonly string[];
-  readonly goalRuns: number;
+  readonly goalRuns: GoalRuns;
   /** The number of single faults that the scenarios' first seeds have, if the campaign tries any. */
   readonly singleFaults: number | undefined;
   readonly verdict: TestVerdict;
@@ -62,14 +64,25 @@ export interface CampaignResults {
   readonly knownFailuresPath: string | undefined;
 }
 
+/** The facts about a search that its results lack. */
+export interface CollectOptions {
+  /** `sample` if the files have only a part of the search, which need not reach its goals (default `test`). */
+  readonly scope?: Scope;
+  /** Whether absent shards count as missing (default false). */
+  readonly allShards?: boolean;
+  /** Further reasons why the search is inconclusive (default: none). */
+  readonly gaps?: readonly StructuredMessage[];
+  /** Further passes that count for the verdict, but are no seeds (default: none). */
+  readonly passes?: readonly RunResult[];
+}
+
 /**
- * Merges results files. With `checkGoals`, an unreached goal fails the swarm. With `allShards`, absent shards
- * count as missing. Results of different code are inconclusive. Throws UsageError if a built-in scenario and
- * a file share a name.
+ * Merges results and gives their verdict, for `search` and for the files that it has written. Results of
+ * different code are inconclusive. Throws UsageError if a built-in scenario and a file share a name.
  */
 export function collect(
   given: readonly ResultsFile[],
-  { checkGoals = true, allShards = false } = {},
+  { scope = 'test', allShards = false, gaps: givenGaps = [], passes = [] }: CollectOptions = {},
 ): CampaignResults {
   const files = given.map(withVariantLabel);
   const variants = files
@@ -80,11 +93,11 @@ export function collect(
   const defaults: Record<string, ScenarioSizes> = {};
   const tolerated: Record<string, readonly KnownFailure[] | undefined> = {};
   const seen = new Set<string>();
-  let goalRuns = 0;
+  const goalRuns: Record<string, number> = {};
   for (const { path, sessions } of files) {
     for (const session of sessions) {
       Object.assign(defaults, session.defaults);
-      if (checkGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
+      if (scope === 'test') Object.assign(goalRuns, session.goalRuns);
       for (const name of session.scenarios) {
         const [source, known] = [session.sources[name], sources[name]];
         if (seen.has(name) && (known === undefined) !== (source === undefined))
@@ -115,8 +128,10 @@ export function collect(
   );
   const missing = missingParts(files, allShards);
   // Each shard lists all of them.
-  const counts = files[0]?.sessions.at(-1)?.singleFaults;
-  const singleFaults = counts && Object.values(counts).reduce((sum, count) => sum + count, 0);
+  const counts = new Map(
+    files.flatMap(({ sessions }) => Object.entries(sessions.at(-1)?.singleFaults ?? {})),
+  );
+  const singleFaults = counts.size === 0 ? undefined : counts.values().reduce((sum, count) => sum + count);
   const metrics = tabulateMetrics(counted.results.map(withServedShare), variants);
   const uncompared = variants
     .slice(1)
@@ -125,6 +140,7 @@ export function collect(
   const totalMs = files.reduce((sum, { elapsedMs }) => sum + elapsedMs, 0);
   const parallel = variants.length === 0 ? files : [{ results: all, elapsedMs: totalMs }];
   const gaps = [
+    ...givenGaps,
     ...conflictsIn(files),
     ...(missing.length === 0 ? [] : [msg('verdict/missing', 'missing: {missing}', { missing })]),
     ...(files.some(({ isCutShort }) => isCutShort) ? [interrupted] : []),
@@ -146,8 +162,8 @@ export function collect(
     goalRuns,
     singleFaults,
     verdict: verdictOf(
-      variants.length > 0 ? allowingControls(counted.results) : counted.results,
-      checkGoals ? 'test' : 'sample',
+      variants.length > 0 ? allowingControls(counted.results) : [...counted.results, ...passes],
+      scope,
       searchReasons,
     ),
     searchReasons,
@@ -186,10 +202,12 @@ function perMinute({ results, elapsedMs }: Pick<ResultsFile, 'results' | 'elapse
 
 /** Returns the command that reproduces a run. */
 export function commandFor(
-  { scenario, seed, members, clients, durationMs, bugs, etcd }: SwarmResult,
+  { scenario, seed, members, clients, durationMs, bugs, etcd, hasRecurred }: SwarmResult,
   { sources, defaults, knownFailuresPath }: CampaignResults,
 ): string {
   const { path, env } = sources[scenario] ?? {};
+  // Only a search replays stored failures.
+  if (hasRecurred) return `npx detcd swarm ${shellQuote(path ?? scenario)} --seeds 1`;
   const options = {
     members,
     clients,
@@ -248,7 +266,7 @@ export function reportJson(collected: CampaignResults) {
     seedsPerMinute: Math.round(seedsPerMinute),
     virtualNs: counted.virtualNs,
     traceEvents: counted.traceEvents,
-    goalRuns,
+    goalRuns: Math.max(0, ...Object.values(goalRuns)),
     ...(counted.canary.runs > 0 && { canary: counted.canary }),
     scenarios: counted.scenarios,
     metrics: withHiddenMetrics(collected),

@@ -9,7 +9,8 @@ import { singleFaultOf } from '../base/seed.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
 import { hasSubject } from '../run/verdict/tested_something.ts';
-import { type FailureGroup, isGoalFailed, type SwarmResult } from '../search/swarm.ts';
+import { failedGoals } from '../search/search_verdict.ts';
+import type { FailureGroup, SwarmResult } from '../search/swarm.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import { describeServedShares } from '../trace/summary/comparison.ts';
 import type { Note } from '../trace/summary/notes.ts';
@@ -201,12 +202,12 @@ function lowerBoundLines({ counted: { results }, metrics }: CampaignResults): st
 
 /** Names the goals that no run reached. Those that fail the swarm are among its reasons. */
 function goalLines({ counted: { scenarios }, goalRuns }: CampaignResults, verbose: boolean): string[] {
-  const missed = scenarios.flatMap(({ scenario, goals }) =>
-    goals
-      .filter((each) => each.reached === 0 && !isGoalFailed(each, goalRuns))
+  const missed = scenarios.flatMap((own) =>
+    own.goals
+      .filter((each) => each.reached === 0 && !failedGoals(own, goalRuns).includes(each))
       .map(
         ({ goal, isOptional }) =>
-          `${scenarios.length > 1 ? `${scenario}: ` : ''}${goal}${isOptional ? ' (optional)' : ''}`,
+          `${scenarios.length > 1 ? `${own.scenario}: ` : ''}${goal}${isOptional ? ' (optional)' : ''}`,
       ),
   );
   const shown = verbose || missed.length <= 2 ? missed : [`${missed.length} goals (--verbose)`];

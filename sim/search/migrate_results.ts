@@ -44,20 +44,21 @@ export function migrateResult(value: unknown): unknown {
 
 /**
  * Completes the early sessions of a file, which lack their scenarios, the code and sizes of those, and a
- * stamp. No directory has the empty stamp.
+ * stamp. No directory has the empty stamp. Before version 4, one `goalRuns` applied to all scenarios.
  */
-export function migrateSessions<Session extends { readonly sources: object }>(
+export function migrateSessions<Session extends { readonly sources: object; readonly goalRuns: unknown }>(
   sessions: readonly Session[],
   results: readonly { readonly scenario: string; readonly canary: boolean }[],
 ): Session[] {
   const ran = new Set(results.filter(({ canary }) => !canary).map(({ scenario }) => scenario));
-  return sessions.map((session) => ({
-    stamp: '',
-    fingerprints: {},
-    defaults: {},
-    scenarios: [...new Set([...Object.keys(session.sources), ...ran])],
-    ...session,
-  }));
+  return sessions.map((given) => {
+    const scenarios = [...new Set([...Object.keys(given.sources), ...ran])];
+    const session = { stamp: '', fingerprints: {}, defaults: {}, scenarios, ...given };
+    const { goalRuns } = session;
+    if (typeof goalRuns !== 'number') return session;
+    const limits = [...session.scenarios, ...ran].map((name) => [name, goalRuns] as const);
+    return { ...session, goalRuns: Object.fromEntries(limits) };
+  });
 }
 
 /**

@@ -8,7 +8,7 @@
  * A correct program can fail a short run, as when a check expects 40 finished jobs. So only a full run can
  * fail the seed. If both have the same violation, the short one is reported, and needs no shrinking.
  */
-import { singleFaultOf } from '../base/seed.ts';
+import { restartSeed, singleFaultOf, singleFaultSeed } from '../base/seed.ts';
 import { choosesStrategies } from '../faults/strategies/default_nemesis.ts';
 import { injectsFaults, type RunRequest, runScenario, surveyOf } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -51,7 +51,18 @@ export function defaultSingleFaults(scenario: RunRequest['scenario']): number {
   return isReplicated ? 2 : defaultSingleFaultsMax;
 }
 
-/** Returns the number of the seed's single faults, which takes its run without faults. */
-export function countSingleFaults(request: RunRequest): number {
-  return surveyOf(request)?.sites.singleFaults.length ?? 0;
+/**
+ * Returns the seeds of the first `count` single faults of a seed and of each program's restart, with the
+ * number of all its single faults. Unless the user has chosen `count`, the restarts take the places of up to
+ * half of those. It takes the run without faults.
+ */
+export function planSingleFaults(request: RunRequest, count: number, isChosen: boolean) {
+  const { sites } = surveyOf(request) ?? {};
+  const [faults, restarts] = [sites?.singleFaults ?? [], sites?.restarts.list() ?? []];
+  const places = isChosen ? count : Math.max(count - restarts.length, Math.ceil(count / 2));
+  const seeds = [
+    ...faults.slice(0, places).map((_, at) => singleFaultSeed(request.seed, at + 1)),
+    ...restarts.map((_, at) => restartSeed(request.seed, at + 1)),
+  ];
+  return { seeds, total: faults.length };
 }

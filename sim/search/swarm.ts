@@ -15,8 +15,7 @@ import { createViolation, failureSignature, type Violation } from '../trace/viol
 import type { FailurePattern, SuggestedEntry } from '../trace/known_failure.ts';
 import { entriesFor, patternOf } from '../run/verdict/known_failures.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
-import type { Reason } from '../trace/summary/outcome.ts';
-import { compareSeeds, singleFaultSeed } from '../base/seed.ts';
+import { compareSeeds, singleFaultOf } from '../base/seed.ts';
 import { testCosts, workOf } from './budget.ts';
 import { type ServiceOverrides, serviceOverridesOf } from '../trace/service_overrides.ts';
 import type { ServiceProfile } from '../trace/summary/service_profile.ts';
@@ -33,8 +32,10 @@ export interface SwarmPlan {
   readonly canaryEvery: number;
   /** Whether most runs are short (default false). See `ordinaryRun`. */
   readonly hasShortRuns?: boolean;
-  /** By scenario: the number of the first seed's single faults, which come before `runs` (default: none). */
-  readonly singleFaults?: Readonly<Record<string, number>>;
+  /** By scenario: the seeds of its stored failures, which come first (default: none). */
+  readonly stored?: Readonly<Record<string, readonly string[]>>;
+  /** By scenario: the seeds of its single faults, which come before `runs` (default: none). */
+  readonly singleFaults?: Readonly<Record<string, readonly string[]>>;
 }
 
 /** Part `number` (starting at 1) of a campaign that is split into `count` parts. */
@@ -42,6 +43,9 @@ export interface Shard {
   readonly number: number;
   readonly count: number;
 }
+
+/** The shard of a search that is not split. */
+export const onlyShard: Shard = { number: 1, count: 1 };
 
 /** One planned run. */
 export interface SwarmRun {
@@ -51,6 +55,8 @@ export interface SwarmRun {
   readonly canary: boolean;
   /** Set if the run lasts only `shortDurationMs`. */
   readonly isShort?: true;
+  /** Set if the seed has stored failures, which are replayed once it has passed. */
+  readonly isStored?: true;
 }
 
 /**
@@ -98,17 +104,31 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
     'the shard number must be between 1 and the shard count',
   );
   const isInShard = (index: number): boolean => index % shard.count === shard.number - 1;
-  for (const [scenario, count] of Object.entries(plan.singleFaults ?? {}))
-    for (let number = 1; number <= count; number++)
-      if (isInShard(number - 1)) yield { scenario, seed: singleFaultSeed(firstSeed, number), canary: false };
+  const isNew = ({ scenario, seed }: SwarmRun): boolean => plan.stored?.[scenario]?.includes(seed) !== true;
+  const runsOf = (seeds: SwarmPlan['stored'] = {}): SwarmRun[] =>
+    Object.entries(seeds).flatMap(([scenario, own]) =>
+      own.filter((_, index) => isInShard(index)).map((seed) => ({ scenario, seed, canary: false })),
+    );
+  for (const run of runsOf(plan.stored)) yield { ...run, isStored: true };
+  yield* runsOf(plan.singleFaults).filter(isNew);
   for (let run = 0; run < plan.runs; run++) {
     const position = run % scenarios.length;
     const round = Math.floor(run / scenarios.length);
-    if (isInShard(round + position)) yield ordinaryRun(plan, round, position);
+    if (isInShard(round + position)) yield* [ordinaryRun(plan, round, position)].filter(isNew);
     const canaryIndex = canaryAfter(run, canaryEvery);
     if (canaryIndex !== null && isInShard(canaryIndex))
       yield { scenario: canary.scenario, seed: String(firstSeed + canaryIndex), canary: true };
   }
+}
+
+/** A plan with more runs than this counts as endless, because listing them would delay its start. */
+const countedRunsMax = 1_000_000;
+
+/** Returns the number of a shard's runs that are not `done`, including canaries. It may be Infinity. */
+export function countRuns(plan: SwarmPlan, done: readonly SwarmRun[] = []): number {
+  if (plan.runs > countedRunsMax) return Infinity;
+  const keys = new Set(done.map(runKey));
+  return swarmRuns(plan).reduce((count, run) => count + Number(!keys.has(runKey(run))), 0);
 }
 
 /**
@@ -174,6 +194,8 @@ export interface SwarmResult extends RunResult, ServiceOverrides {
   readonly fingerprint?: Fingerprint;
   /** See `RunInfo.strategies`. Absent if the run passed. */
   readonly strategies?: readonly string[];
+  /** Set if the seed itself passed, and this is the run in which a stored failure of it recurred. */
+  readonly hasRecurred?: true;
   /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];
 }
@@ -225,6 +247,13 @@ export function resultOf(file: RunFile, timing: Timing, profiles: readonly Servi
   };
 }
 
+/** Whether two executions of one run agree in their events and in their verdict. */
+export function isSameResult(one: SwarmResult, other: SwarmResult): boolean {
+  const keyOf = ({ digest, passed, failures }: SwarmResult) =>
+    `${digest} ${passed} ${failures[0]?.signature}`;
+  return keyOf(one) === keyOf(other);
+}
+
 /** Drops the hashes of the tested code, which are too large to keep in memory for every seed. */
 export function withoutFingerprint(result: SwarmResult): SwarmResult {
   const { fingerprint: _, ...rest } = result;
@@ -263,7 +292,9 @@ export function brokenResult(
   };
 }
 
-type ResultSettings = Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs'> & ServiceOverrides;
+/** The options of a run that its result records. */
+export type ResultSettings = Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs'> &
+  ServiceOverrides;
 
 /** Picks the options that a result needs for its reproduce command. */
 export function settingsOf(settings: ResultSettings) {
@@ -350,6 +381,8 @@ export interface ScenarioTally {
   readonly traceEvents: number;
   /** The sum of its runs' wall times. */
   readonly wallMs: number;
+  /** See `countSeeds`. */
+  readonly seeds: number;
   readonly goals: readonly GoalTally[];
 }
 
@@ -358,8 +391,6 @@ export interface GoalTally {
   /** The number of runs that reached the goal, out of the `of` runs that finished. */
   readonly reached: number;
   readonly of: number;
-  /** The number of those that had the full duration. Absent if none had, or the swarm has no short runs. */
-  readonly ofFull?: number;
   /** Set if no run has to reach it. */
   readonly isOptional?: true;
 }
@@ -426,71 +457,9 @@ function isDetected({ scenario, passed, digest, checks }: SwarmResult): boolean 
   return !passed && digest !== null && required.every((id) => checks?.violated?.includes(id));
 }
 
-/**
- * Returns the failures of a swarm that no single run shows: a goal that `goalRuns` or more runs all missed,
- * an undetected canary, or a seed that gave different digests.
- */
-export function failureReasons(counted: SwarmTally, goalRuns: number): Reason[] {
-  const reasons: StructuredMessage[] = [];
-  const { canary: canaries, disagreements } = counted;
-  for (const { scenario, goal, of } of unreachedGoals(counted, goalRuns)) {
-    reasons.push(
-      msg('swarm/goal-missed', '{scenario} never reached this goal in {runs} runs: {goal}', {
-        scenario,
-        runs: of,
-        goal,
-      }),
-    );
-  }
-  if (canaries.runs > 0 && canaries.found === 0) {
-    reasons.push(
-      msg('swarm/canary-missed', 'the canary, {bug}, was not found in {runs} runs', {
-        bug: canaries.bug,
-        runs: canaries.runs,
-      }),
-    );
-  }
-  for (const { scenario, seed, digests } of disagreements) {
-    reasons.push(
-      msg(
-        'swarm/nondeterminism',
-        '{scenario} seed {seed} is not deterministic: it gave the digests {digests}',
-        { scenario, seed, digests },
-      ),
-    );
-  }
-  return reasons.map((reason) => ({ ...reason, outcome: 'failed' }));
-}
-
 /** Returns what the finished runs exercised. */
 export function activitiesOf(results: readonly SwarmResult[]): Activity[] {
   return results.map(({ activity }) => activity).filter((activity) => activity !== undefined);
-}
-
-/**
- * The number of runs that a scenario needs before an unreached goal fails the swarm. The rarest built-in goal
- * is reached by one run in eight (measured over 1,100 runs). So 10 runs miss it with probability 1/4, and 30
- * runs with probability 1/50.
- */
-export const goalRunsDefault = 30;
-
-/**
- * Whether a required goal was never reached in at least `goalRuns` runs. 0 disables this check. In a swarm
- * with short runs, as many full runs suffice as `goalRuns` usually include.
- */
-export function isGoalFailed({ reached, of, ofFull = 0, isOptional }: GoalTally, goalRuns: number): boolean {
-  const hasEnoughRuns = Math.max(of, ofFull * fullLengthEvery) >= goalRuns;
-  return isOptional !== true && goalRuns > 0 && reached === 0 && hasEnoughRuns;
-}
-
-/** Returns the goals that fail a swarm. */
-export function unreachedGoals(
-  { scenarios }: SwarmTally,
-  goalRuns: number,
-): (GoalTally & { readonly scenario: string })[] {
-  return scenarios.flatMap(({ scenario, goals }) =>
-    goals.filter((goal) => isGoalFailed(goal, goalRuns)).map((goal) => ({ scenario, ...goal })),
-  );
 }
 
 /** Identifies a run within a campaign. */
@@ -534,25 +503,29 @@ function tallyScenarios(runs: readonly SwarmResult[], { fullDurationsMs }: Tally
     virtualNs: sum(own, ({ virtualNs }) => virtualNs),
     traceEvents: sum(own, ({ traceEvents }) => traceEvents),
     wallMs: sum(own, ({ wallMs }) => wallMs),
-    goals: tallyGoals(own, fullDurationsMs?.get(scenario)),
+    seeds: countSeeds(own, fullDurationsMs?.get(scenario)),
+    goals: tallyGoals(own),
   }));
 }
 
+/**
+ * Counts the chances that a scenario's runs had to reach a goal. A single fault is none, because its run is
+ * short. If a swarm has short runs, as many full ones suffice as that count usually includes.
+ */
+function countSeeds(runs: readonly SwarmResult[], fullDurationMs: number | undefined): number {
+  const finished = runs.filter(({ seed, digest }) => singleFaultOf(seed) === 0 && digest !== null);
+  const full = finished.filter(({ durationMs }) => durationMs === fullDurationMs);
+  return Math.max(finished.length, full.length * fullLengthEvery);
+}
+
 /** Counts, for each coverage goal, the runs that reached it and the runs that had it. Sorts them by name. */
-export function tallyGoals(runs: readonly SwarmResult[], fullDurationMs?: number): GoalTally[] {
+export function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
   const goals = new Set(runs.flatMap(({ reached, missed }) => [...reached, ...missed]));
   return [...goals].sort(compareStrings).map((goal) => {
     const own = runs.filter((run) => run.reached.includes(goal) || run.missed.includes(goal));
     const reached = own.filter((run) => run.reached.includes(goal)).length;
-    const ofFull = own.filter(({ durationMs }) => durationMs === fullDurationMs).length;
     const isOptional = runs.some((run) => run.optionalGoals?.includes(goal));
-    return {
-      goal,
-      reached,
-      of: own.length,
-      ...(ofFull > 0 && { ofFull }),
-      ...(isOptional && { isOptional }),
-    };
+    return { goal, reached, of: own.length, ...(isOptional && { isOptional }) };
   });
 }
 

@@ -18,6 +18,7 @@ import {
   messageSchema,
 } from '../trace/run_info_schema.ts';
 import { migrateResult, migrateSessions } from './migrate_results.ts';
+import type { GoalRuns } from './search_verdict.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 import {
   failurePatternSchema,
@@ -37,6 +38,8 @@ export interface SessionLine extends ServiceOverrides {
   readonly version: number;
   /** detcd's version, for reports. */
   readonly build: string;
+  /** Node's version. Absent if the file is from before version 4. */
+  readonly node?: string;
   /** Identifies the directory in which it was written, which a copy does not share (see `stampOf`). */
   readonly stamp: string;
   /** By scenario name: the fingerprint that is known before any run. */
@@ -53,8 +56,7 @@ export interface SessionLine extends ServiceOverrides {
   readonly knownFailuresPath?: string;
   /** The files of scenarios that are not built in, by scenario name. */
   readonly sources: Readonly<Record<string, SessionSource>>;
-  /** The number of runs that a scenario needs before its goals are checked. 0 disables the check. */
-  readonly goalRuns: number;
+  readonly goalRuns: GoalRuns;
   readonly shard: Shard;
   readonly scenarios: readonly string[];
   /** The number of runs in the file once this shard is complete. Absent for a time-limited swarm. */
@@ -113,6 +115,7 @@ const versionSchema = z.object({ kind: z.literal('detcd swarm'), version: count 
 const sessionSchema = versionSchema.extend({
   ...sizes.partial().shape,
   build: z.string(),
+  node: z.string().optional(),
   defaults: z.record(z.string(), sizes).optional(),
   fingerprints: z.record(z.string(), fingerprint).optional(),
   bugs: strings,
@@ -120,7 +123,8 @@ const sessionSchema = versionSchema.extend({
   knownFailures: knownFailuresSchema.optional(),
   knownFailuresPath: z.string().optional(),
   sources: z.record(z.string(), z.object({ path: z.string(), env: recordedEnvSchema.optional() })),
-  goalRuns: count,
+  // `migrateSessions` converts the one number of versions 2 and 3.
+  goalRuns: counts.or(count),
   shard: z.object({ number: count, count }),
   scenarios: strings.optional(),
   runs: count.optional(),
@@ -163,6 +167,7 @@ const runSchema = z.object({
   fingerprint: fingerprint.optional(),
   knownFailures: knownFailureCountsSchema.optional(),
   strategies: strings.optional(),
+  hasRecurred: z.literal(true).optional(),
   failures: arrayOf(
     violationSchema.extend({
       signature: z.string(),
@@ -203,19 +208,26 @@ export function fingerprintsIn(
 export function withVariantLabel(file: ResultsFile): ResultsFile {
   const label = file.sessions[0]?.variant?.label;
   if (label === undefined) return file;
-  const renamed = <Value>(byName: Readonly<Record<string, Value>>): Record<string, Value> =>
-    Object.fromEntries(Object.values(byName).map((value) => [label, value]));
   return {
     ...file,
     results: file.results.map((result) => ({ ...result, scenario: label })),
-    sessions: file.sessions.map((session) => ({
-      ...session,
-      scenarios: [label],
-      fingerprints: renamed(session.fingerprints),
-      defaults: renamed(session.defaults),
-      // A built-in scenario has no source, and commands take its name.
-      sources: { [label]: Object.values(session.sources)[0] ?? { path: session.scenarios[0] ?? label } },
-    })),
+    sessions: file.sessions.map((session) => withScenarioName(session, label)),
+  };
+}
+
+/** Renames the only scenario of a session. */
+export function withScenarioName<Session extends UnstampedSession>(session: Session, name: string): Session {
+  const renamed = <Value>(byName: Readonly<Record<string, Value>>): Record<string, Value> =>
+    Object.fromEntries(Object.values(byName).map((value) => [name, value]));
+  return {
+    ...session,
+    scenarios: [name],
+    fingerprints: renamed(session.fingerprints),
+    defaults: renamed(session.defaults),
+    goalRuns: renamed(session.goalRuns),
+    ...(session.singleFaults && { singleFaults: renamed(session.singleFaults) }),
+    // A built-in scenario has no source, and commands take its name.
+    sources: { [name]: Object.values(session.sources)[0] ?? { path: session.scenarios[0] ?? name } },
   };
 }
 

@@ -30,8 +30,7 @@ export interface SimTestOptions extends RunOverrides {
   /** The first new seed (default 1). */
   readonly from?: number;
   /**
-   * Whether each goal must be reached by some seed (default: true if at least 10 seeds run, unless the
-   * test is limited by `timeMs`).
+   * Whether each goal must be reached by some seed (default: true if at least 10 seeds run).
    */
   readonly goals?: boolean;
   /**

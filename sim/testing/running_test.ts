@@ -1,25 +1,19 @@
 /**
- * The body of a `simTest`. It takes each step once, in this order:
- *
- *     load      the test's scenario                                     sim/load
- *     search    stored seeds, single faults and new seeds, in order     sim/pool
- *     report    print, shrink and explain it, or summarize the pass     sim/report
+ * The body of a `simTest`. It loads the test's scenario, calls `search` with the test's options, and reports
+ * the result: it stores, shrinks and explains a failure, or summarizes the pass.
  */
 import { basename, join, relative } from 'node:path';
-import { singleFaultOf, singleFaultSeed } from '../base/seed.ts';
-import { defaultBudget } from '../search/budget.ts';
-import { countSingleFaults, defaultSingleFaults } from '../search/seed_run.ts';
+import { singleFaultOf } from '../base/seed.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { shellQuote, withVariable, printOut } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
-import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { fullySimulated } from '../run/machines/process.ts';
 import { replacementOf } from '../run/run.ts';
 import type { ShrinkOptions } from '../search/shrink/shrink.ts';
-import { resultOf, type SwarmResult } from '../search/swarm.ts';
+import { countRuns, onlyShard, resultOf, type SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { formatVerdict, formatElapsed, formatRow, plural, slugOf, wrappedRow } from '../report/format.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
@@ -30,25 +24,18 @@ import { ScriptGuard } from './script_guard.ts';
 import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
-import { SeedCoverage } from '../pool/seed_coverage.ts';
 import { reportExperiments } from '../pool/experiments.ts';
-import { searchSeeds } from '../pool/seed_search.ts';
 import { formatSummary, indented, type SummaryText } from '../report/summary_text.ts';
 import { reportFailure } from '../report/test_failure.ts';
 import { readTestModules, type TestModules } from '../load/test_modules.ts';
-import { describeNames, differentCode } from '../trace/fingerprint.ts';
 import { TestResults } from './test_results.ts';
 import { TestProgress } from './test_progress.ts';
-import {
-  jobsOfEnvironment,
-  seedOfEnvironment,
-  seedsOfTest,
-  singleFaultSeeds,
-  type TestSeeds,
-} from './test_seeds.ts';
-import { TestWorkers } from '../pool/test_workers.ts';
-import { version } from '../../core/version.ts';
-import { storedFormats } from '../base/stored_formats.ts';
+import { jobsOfEnvironment, seedOfEnvironment, shardOfEnvironment } from './test_environment.ts';
+import { prepareScenario, storedFailuresOf } from './test_subject.ts';
+import { OrderedScheduler } from '../pool/ordered_scheduler.ts';
+import { type FinishedSearch, search, type SearchSettings } from '../pool/search.ts';
+import { hasBudget, type StoredFailures, type Subject } from '../pool/search_plan.ts';
+import type { UnstampedSession } from '../search/swarm_results.ts';
 import type { RunSettings } from '../pool/worker_pool.ts';
 import { linkFrom, type TestOutcome } from '../report/results_page.ts';
 import { tallySubject } from '../report/results_tally.ts';
@@ -58,10 +45,7 @@ import { findScenarioFile } from '../load/file_option.ts';
 import { reportLostReads } from '../load/vitest_reads.ts';
 import { suggestKnownFailure } from '../report/known_failures.ts';
 import { matchesFailure } from '../run/verdict/known_failures.ts';
-import { verdictOf } from '../run/verdict/verdict.ts';
 import { abridge, describeReason, noteLines } from '../report/verdict.ts';
-import { type StructuredMessage, verbatim } from '../base/message.ts';
-import { defaultSizes } from '../run/scenario/layout.ts';
 import { SeedOutput } from '../pool/seed_console.ts';
 import { wantsDebugger } from '../runtimes/node/session.ts';
 import { debugSingleSeed, reportSingleSeed } from './single_seed.ts';
@@ -94,9 +78,6 @@ function errorWith(outcome: TestOutcome, message: string): SimTestError {
   outcomes.set(error, outcome);
   return error;
 }
-
-/** With fewer seeds, goals are not checked by default. The seeds are fixed, so this check is never flaky. */
-const goalSeedsMin = 10;
 
 /** By test runner: the command that runs one test of a file. Both are quoted for a shell. */
 const commandOf = {
@@ -173,19 +154,12 @@ class RunningTest {
   private readonly scenario: LoadedScenario;
   private readonly stored: FailureStore;
   private readonly script: ScriptGuard;
-  private readonly seeds: TestSeeds;
   private readonly progress: TestProgress;
-  private readonly results: TestResults | undefined;
+  private readonly scheduler: OrderedScheduler;
+  private results: TestResults | undefined;
   /** The runs that decided the test, and the directory of the one that has a report. */
   private decided: readonly SwarmResult[] = [];
   private readonly saved = new Map<SwarmResult, string>();
-  private hasFailure = false;
-  /** The number of single faults that the first seed has, or 0 if the test tries none. */
-  private singleFaultsTotal = 0;
-  private finishedCount: number;
-  private readonly coverage: SeedCoverage | undefined;
-  private readonly workers: TestWorkers;
-  private readonly local: LocalRunner;
 
   constructor(
     loader: ScenarioLoader,
@@ -196,8 +170,7 @@ class RunningTest {
     context: TestContext,
   ) {
     [this.name, this.options, this.testPath, this.context] = [name, options, testPath, context];
-    const { file, from = 1, timeMs = Infinity, finds } = options;
-    const { seeds = this.hasBudget ? defaultBudget.seedsMax : Infinity } = options;
+    const { file, timeMs = Infinity } = options;
     const scenarioFile = (this.scenarioFile =
       file === undefined ? undefined : findScenarioFile(file, testPath));
     this.stored = new FailureStore(testPath, context.fullName);
@@ -211,138 +184,88 @@ class RunningTest {
             programs: context.programs,
           })
         : loader.load(loadedFile);
-    for (const service of withoutCombinations(this.scenario.machines)) service.prepare?.(this.settings);
-    if (typeof this.scenario.workload === 'object') this.scenario.workload.prepare?.();
+    prepareScenario(this.scenario, this.settings);
     this.stored.check({ ...this.settings, scenario: this.scenario });
     this.script = new ScriptGuard(context.fullName, testPath, this.stored);
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const onlySeed = seedOfEnvironment();
     this.progress = new TestProgress({ name, timeMs });
-    // A part of the seeds need not find a known bug.
-    this.seeds = seedsOfTest(this.stored.seeds, from, seeds, finds === undefined, () =>
-      this.planSingleFaults(),
-    );
-    // Reproducing one seed must not replace the results of all, and `detcd show` cannot expect a failure.
-    const hasResults = onlySeed === undefined && finds === undefined && !wantsDebugger();
-    this.results = hasResults ? this.createResults() : undefined;
-    this.finishedCount = this.results?.resumed.size ?? 0;
-    this.coverage = context.reportCoverage && new SeedCoverage();
-    const output = new SeedOutput();
-    this.workers = new TestWorkers({
-      output,
-      coverage: this.coverage,
+    this.scheduler = new OrderedScheduler({
       scenario: this.scenario,
       settings: this.settings,
       jobs: options.jobs === 1 ? 1 : jobs,
+      timeoutMs: context.timeoutMs,
+      reportCoverage: context.reportCoverage,
+      output: new SeedOutput(),
+      isSought: (verdict) => findSought(verdict, options) !== undefined,
       onUnusable: (reason) =>
         this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
-    });
-    this.local = new LocalRunner({
-      ...(!wantsDebugger() && { output }),
+      onStep: (step) => this.progress.startStep(step),
+      onProgress: (count, total) => this.onProgress(count, total),
       onFile(request, run) {
-        if (onlySeed !== undefined && !wantsDebugger())
+        if (onlySeed !== undefined)
           reportSingleSeed(request, run, preferredDirectory(testPath, name, onlySeed));
       },
-      coverage: this.coverage,
-      scenario: this.scenario,
-      settings: this.settings,
-      replayStored: (seeded) =>
-        this.stored.replay(seeded, (number) =>
-          this.progress.update(`stored failure of seed ${seeded.seed}, run ${number}`),
-        ) ??
-        this.script.search(seeded, (number) =>
-          this.progress.update(`moving the script's faults, run ${number}`),
-        ),
-      onStep: (step) => this.progress.startStep(step),
-      isSought: (verdict) => findSought(verdict, options) !== undefined,
-      onRun: (wallMs) => this.workers.noteRun(wallMs),
     });
-  }
-
-  private get hasBudget(): boolean {
-    return (this.options.seeds ?? this.options.timeMs) === undefined;
-  }
-
-  /** Returns the seeds of the single faults to try. That takes the run without faults. */
-  private planSingleFaults(): string[] {
-    const { scenario, settings } = this;
-    const { from = 1, seeds = Infinity } = this.options;
-    const { singleFaults = Math.min(seeds, defaultSingleFaults(scenario)) } = this.options;
-    if (singleFaults === 0) return [];
-    this.progress.startStep('the run without faults');
-    try {
-      const request = { ...settings, scenario, seed: String(from) };
-      this.singleFaultsTotal = countSingleFaults(request);
-      const planned = singleFaultSeeds(request, singleFaults, this.options.singleFaults !== undefined);
-      if (planned.length > 0) return planned;
-    } catch {
-      // The run below throws again, where the error is reported.
-    }
-    // Without any, one run shows why: the baseline fails, or no fault can be injected.
-    return seeds === 0 ? [singleFaultSeed(from, 1)] : [];
   }
 
   async run(): Promise<TestOutcome> {
-    const { name, seeds, options, workers } = this;
-    if (wantsDebugger()) return this.debug();
-    if (this.seedCount === 0) {
-      if (seeds.shard.count === 1 || (options.seeds === 0 && this.stored.seeds.length === 0))
-        throw new SimTestError(
-          `there is nothing to run: \`seeds\` is 0, and ${this.stored.path} has no seeds for this test`,
-        );
+    const { name, options, scenario } = this;
+    const onlySeed = seedOfEnvironment();
+    const stored = storedFailuresOf(this.stored, this.script, (step) => this.progress.update(step));
+    if (wantsDebugger()) return this.debug(onlySeed, stored.replay);
+    const skip = (): TestOutcome => {
       printOut(`SKIPPED ${name}: other shards have all of its seeds\n`);
       return { status: 'passed', summary: 'Other shards have all of its seeds.' };
-    }
-    const {
-      passes,
-      failure: found,
-      isTimedOut,
-      changed,
-    } = await searchSeeds({
-      ...seeds,
-      // Each shard spends its own share, so the last few seeds depend on the number of shards.
-      budget: this.hasBudget ? { ...defaultBudget, work: defaultBudget.work / seeds.shard.count } : undefined,
-      timeMs: options.timeMs ?? Infinity,
-      workers,
-      local: this.local,
-      timeoutMs: this.context.timeoutMs,
-      resumed: this.results?.resumed ?? new Map(),
-      onResult: (result) => this.onResult(result),
-      onRetracted: (retracted) => {
-        this.results?.remove(retracted);
-        this.finishedCount -= retracted.size;
-      },
-      onDecided: (seed) => this.coverage?.count(seed),
-    });
-    const failure = found && this.local.confirm(found);
-    if (failure !== undefined && failure.result !== found?.result) {
-      this.results?.remove(new Set([failure.seed]));
-      this.onResult(failure.result);
-    }
-    if (this.hasBudget && !isTimedOut) this.results?.end();
-    this.decided = [...passes, ...(failure ? [failure.result] : [])];
-    if (failure?.file === null) reportLostReads();
-    if (this.coverage !== undefined) await this.context.reportCoverage?.(this.coverage.total);
-    const gaps = changed.length > 0 ? [differentCode(changed)] : [];
-    const timeout = verbatim(
-      `the test timed out after ${plural(this.finishedCount, 'run')}: raise \`timeoutMs\`, or set \`timeMs\``,
-    );
-    if (failure === undefined)
-      return { status: 'passed', summary: this.confirmPass(passes, isTimedOut ? [...gaps, timeout] : gaps) };
+    };
+    if (onlySeed === undefined && options.seeds === 0 && !options.singleFaults && stored.seeds.length === 0)
+      throw new SimTestError(
+        `there is nothing to run: \`seeds\` is 0, and ${this.stored.path} has no seeds for this test`,
+      );
+    // A part of the seeds need not find a known bug, so the first shard gets all of them.
+    if (onlySeed === undefined && options.finds !== undefined && shardOfEnvironment().number > 1)
+      return skip();
+    const subject: Subject = {
+      scenario,
+      address: this.scenarioFile ?? this.address,
+      stored: onlySeed === undefined ? stored : { ...stored, seeds: [onlySeed] },
+      goals: options.goals,
+    };
+    this.progress.startStep('the run without faults');
+    const found = await search([subject], this.searchSettings(subject, onlySeed), this.scheduler);
+    const [failure] = found.confirmed;
+    this.decided = found.file.results;
+    if (countRuns(found.plan) === 0) return skip();
+    if (failure === undefined) return { status: 'passed', summary: this.confirmPass(found) };
+    if (failure.file === null) reportLostReads();
     if (failure.problem !== null) throw this.errorFor(failure);
     const sought = findSought(failure.file.info.verdict, options);
     if (sought === undefined) throw this.errorFor(failure);
     this.restateFailure(failure.file, withFailure(failure.file, sought));
-    return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.`, seed: failure.seed };
+    const { seed } = failure.result;
+    return { status: 'passed', summary: `Seed ${seed} found the known bug.`, seed };
   }
 
-  private debug(): TestOutcome {
-    const { scenario, settings, local } = this;
-    const seed = seedOfEnvironment();
+  private searchSettings(subject: Subject, onlySeed: string | undefined): SearchSettings {
+    const { settings } = this;
+    // Reproducing one seed must not replace the results of all, and `detcd show` cannot expect a failure.
+    if (onlySeed !== undefined) return { settings, seeds: 0, isSample: true };
+    const { from, seeds, timeMs, singleFaults, finds } = this.options;
+    const chosen = { settings, from, seeds, timeMs, singleFaults, isSample: seeds === 0 && !singleFaults };
+    if (finds !== undefined) return { ...chosen, shard: onlyShard, goalRuns: 0 };
+    return {
+      ...chosen,
+      shard: shardOfEnvironment(),
+      openLog: (session) => this.openResults(subject, session),
+    };
+  }
+
+  private debug(seed: string | undefined, replayStored: StoredFailures['replay']): TestOutcome {
+    const { scenario, settings } = this;
     if (seed === undefined)
       throw new UsageError('DETCD_INSPECT: a debugger gets one run. Choose it with DETCD_SEED=N.');
     const directory = preferredDirectory(this.testPath, this.name, seed);
-    const findFailure = (): FailedSeed | undefined => local.run(seed).failure;
+    const findFailure = () => new LocalRunner({ scenario, settings, replayStored }).run(seed).failure;
     const problem = debugSingleSeed({ ...settings, scenario, seed }, directory, findFailure);
     if (problem !== undefined) throw new SimTestError(`${scenario.name} seed ${seed}: ${problem}`);
     return { status: 'passed', summary: `Seed ${seed} passed under a debugger.` };
@@ -372,12 +295,7 @@ class RunningTest {
 
   close(): void {
     this.progress.close();
-    this.workers.close();
-    this.results?.close();
-  }
-
-  private get seedCount(): number {
-    return this.seeds.saved.length + this.seeds.freshCount;
+    this.scheduler.workers.close();
   }
 
   private get relativePath(): string {
@@ -397,51 +315,22 @@ class RunningTest {
     return { bugs: [], ...Object.fromEntries(overrides) };
   }
 
-  /** Whether each goal must be reached once all seeds have run. */
-  private get hasGoals(): boolean {
-    const { goals, seeds = 0 } = this.options;
-    return goals ?? (this.hasBudget || seeds >= goalSeedsMin);
-  }
-
-  private createResults(): TestResults {
-    const { scenarioFile, testPath, context, options } = this;
-    return new TestResults({
+  private openResults(subject: Subject, session: UnstampedSession): TestResults {
+    const { testPath, context } = this;
+    return (this.results = new TestResults({
       preferred: join(runsDirectory, basename(testPath), slugOf(context.fullName)),
       owner: [testPath, context.fullName, context.occurrence],
-      scenario: this.scenario.name,
-      path: scenarioFile ?? this.address,
-      defaults: defaultSizes(this.scenario),
-      code: this.scenario.origin.code,
-      onChanged: (names) =>
-        this.progress.print(`starting over, because the tested code has changed: ${describeNames(names)}`),
-      session: {
-        kind: 'detcd swarm',
-        version: storedFormats.results.version,
-        build: version,
-        ...this.settings,
-        goalRuns: this.hasGoals ? Math.min(options.seeds ?? goalSeedsMin, goalSeedsMin) : 0,
-        shard: this.seeds.shard,
-        ...(this.hasBudget ? { isTimed: true } : options.timeMs === undefined && { runs: this.seedCount }),
-      },
+      subject,
+      session,
       resumes: process.env['DETCD_RESUME'] === '1',
-    });
+      onChanged: (change) => this.progress.print(`starting over, because ${change}`),
+    }));
   }
 
-  private onResult(result: SwarmResult): void {
+  private onProgress(count: number, total: number): void {
     const { progress, results } = this;
     if (progress.isLong) results?.keep();
-    // A saved seed runs again even if the test resumes.
-    if (results?.resumed.has(result.seed) !== true || !result.passed) {
-      // A report on several tests must not check the goals of one that has turned that off.
-      const missed = this.hasGoals && singleFaultOf(result.seed) === 0 ? result.missed : [];
-      results?.add({ ...this.script.creditTo(result), missed, endedMs: Math.round(progress.elapsedMs) });
-      this.finishedCount++;
-    }
-    // Only lower seeds still run after a failure, so an estimate for all seeds would mislead.
-    this.hasFailure ||= !result.passed;
-    if (this.hasFailure) return;
-    const total = this.hasBudget ? Infinity : this.seedCount;
-    const text = progress.countRuns(this.finishedCount, total, this.workers.jobs);
+    const text = progress.countRuns(count, total, this.scheduler.workers.jobs);
     if (text !== undefined)
       this.context.onProgress(
         results?.path === undefined ? text : `${text}. DETCD_RESUME=1 continues from ${results.path}`,
@@ -451,7 +340,8 @@ class RunningTest {
   /** A file that cannot be written, as in a read-only checkout, must not hide the violation. */
   private errorFor(failure: FailedSeed): SimTestError {
     const { scenario } = this;
-    const { seed, file, problem } = failure;
+    const { file, problem } = failure;
+    const { seed } = failure.result;
     const reproduce = this.commandFor(seed);
     try {
       return this.reportFailure(failure, reproduce);
@@ -469,14 +359,15 @@ class RunningTest {
 
   /** Saves, shrinks and explains a failing seed. */
   private reportFailure(failure: FailedSeed, reproduce: string): SimTestError {
-    const { seed, request, hasRecurred, file, problem } = failure;
+    const { request, file, problem } = failure;
+    const { seed, hasRecurred, outcome } = failure.result;
     const { name, scenario, stored, context } = this;
     // A mistake in the test, such as a missing package, is not a regression to guard against. Every test
     // starts with its baseline anyway, and the user waits for that failure in order to edit the test.
     const isBaseline = file !== null && replacementOf(request) !== undefined;
     // An inconclusive run has no failure that could recur.
     const isInconclusive = problem === null && verdictNameOf(file.info.verdict) === 'inconclusive';
-    const isStored = !('isUsageError' in failure) && !isBaseline && !isInconclusive;
+    const isStored = outcome !== 'usage' && !isBaseline && !isInconclusive;
     if (isStored) stored.addUnshrunk(seed, request, file);
     const storedPath = relative('.', stored.path);
     const recurrence =
@@ -512,7 +403,7 @@ class RunningTest {
       reproduce,
       shrinking: isBaseline ? null : { ...this.shrinkOptions(request), replays: failure.replays },
       explaining: {
-        ...(isBaseline && { earlier: failure.replays }),
+        ...(isBaseline && failure.replays && { earlier: failure.replays }),
         test: context.fullName,
         onReplay: (number) => this.progress.startStep(`explaining seed ${seed}, replay ${number}`),
       },
@@ -555,78 +446,57 @@ class RunningTest {
     let lastMs = performance.now();
     return {
       attempts,
-      parallel: (search) => this.workers.shrinker(request, search, attempts),
+      parallel: (search) => this.scheduler.workers.shrinker(request, search, attempts),
       onStart: () =>
         this.progress.update(`${attempts === 0 ? 'explaining' : 'shrinking'} seed ${request.seed}`),
       onRun: ({ tried }) => {
-        this.workers.noteRun(performance.now() - lastMs);
+        this.scheduler.workers.noteRun(performance.now() - lastMs);
         lastMs = performance.now();
         this.progress.update(`shrinking seed ${request.seed}, attempt ${tried}${of}`);
       },
     };
   }
 
-  /**
-   * Prints and returns the summary of a test in which no seed failed. Throws unless it has passed. `gaps`
-   * has the reasons why its search ended early.
-   */
-  private confirmPass(passes: readonly SwarmResult[], gaps: readonly StructuredMessage[]): string {
-    const { name, options } = this;
-    const results = this.decided;
-    const { number, count } = this.seeds.shard;
-    const seedCount = passes.filter(({ seed }) => singleFaultOf(seed) === 0).length;
-    const seeds = plural(seedCount, 'seed');
-    const tried = describeTried(passes, this.singleFaultsTotal);
-    const isWhole = seedOfEnvironment() === undefined && count === 1;
-    const isOutOfTime = options.timeMs !== undefined && passes.length < this.seedCount;
-    const reached = new Set(passes.flatMap((result) => result.reached));
-    const optional = new Set(passes.flatMap((result) => result.optionalGoals ?? []));
-    // Only the runs know the goals inside a program.
-    const goals = new Set([
-      ...Object.keys(this.scenario.sometimes ?? {}),
-      ...passes.flatMap((result) => result.missed),
-    ]);
-    const missed = [...goals].filter((goal) => !reached.has(goal) && !optional.has(goal));
-    const hasGoals = options.goals ?? (this.hasGoals && !isOutOfTime && seedCount >= goalSeedsMin);
-    const verdict = verdictOf(
-      [...results, ...this.script.passes],
-      isWhole && (options.seeds !== 0 || options.singleFaults) ? 'test' : 'sample',
-      [...gaps, ...this.stored.findUntried()].map((gap) => ({ ...gap, outcome: 'inconclusive' })),
-    );
-    const nameRun = ({ seed }: RunName): string => `seed ${seed}`;
-    const notes = noteLines(verdict, false, nameRun);
+  /** Prints and returns the summary of a test in which no seed failed. Throws unless it has passed. */
+  private confirmPass({ plan, verdict, counted, singleFaults = 0 }: FinishedSearch<FailedSeed>): string {
+    const { name, options, decided: results } = this;
+    const { number, count } = plan.shard;
+    const seedCount = results.filter(({ seed }) => singleFaultOf(seed) === 0).length;
+    const tried = describeTried(results, singleFaults);
+    const notes = noteLines(verdict, false, ({ seed }: RunName) => `seed ${seed}`);
+    const reasons = verdict.reasons.map(({ scenario: _scenario, ...reason }) => describeReason(reason));
+    if (verdict.outcome === 'failed') throw new SimTestError(reasons.join('\n  '));
     if (verdict.outcome !== 'passed') {
-      const lines = [
-        ...verdict.reasons.map(({ scenario: _scenario, ...reason }) => describeReason(reason)),
-        ...notes,
-      ];
+      const lines = [...reasons, ...notes];
       throw errorWith(
         { status: 'inconclusive', summary: lines.join('\n') },
         [`inconclusive after ${tried}:`, ...lines].join('\n  '),
       );
     }
-    const noSeed = seedCount <= 1 ? 'no seed' : `none of ${seeds}`;
+    const noSeed = seedCount <= 1 ? 'no seed' : `none of ${plural(seedCount, 'seed')}`;
     if (options.finds !== undefined)
       throw new SimTestError(
         `${noSeed} found ${typeof options.finds === 'object' ? JSON.stringify(options.finds) : String(options.finds)}`,
       );
-    const resumedCount = this.results?.resumed.size ?? 0;
-    if (isWhole && hasGoals && missed.length > 0)
-      throw new SimTestError(`${noSeed} reached this goal: ${missed.join('; ')}`);
+    const isOutOfTime = options.timeMs !== undefined && results.length < countRuns(plan);
+    const resumedCount = this.results?.earlier?.results.length ?? 0;
     const summary = [
       `${tried}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(this.progress.elapsedMs)}` : ''}`,
       ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
     ].join(', ');
-    const unreached = [...goals].filter((goal) => !reached.has(goal));
+    const unreached = counted.scenarios.flatMap(({ goals }) => goals).filter(({ reached }) => reached === 0);
     const remarks = [
-      ...(unreached.length === 0 ? [] : [`never reached: ${abridge(unreached.map((goal) => `"${goal}"`))}`]),
+      ...(unreached.length === 0
+        ? []
+        : [`never reached: ${abridge(unreached.map(({ goal }) => `"${goal}"`))}`]),
       ...emptyReadLines(results),
     ];
+    const isWhole = seedOfEnvironment() === undefined && count === 1;
     const lines = [
       faultsLine(results),
       ...notes,
       ...remarks,
-      ...(this.hasBudget && isWhole ? [searchLonger(seedCount)] : []),
+      ...(hasBudget(options) && isWhole ? [searchLonger(seedCount)] : []),
       ...this.stored.describeReplays(),
       ...this.script.describe(),
     ];

@@ -8,34 +8,35 @@ import { isDeepStrictEqual } from 'node:util';
 import { msg } from '../base/message.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { SwarmResult } from '../search/swarm.ts';
-import type { TestedCode } from '../load/fingerprint.ts';
-import type { Fingerprint } from '../trace/fingerprint.ts';
-import { fingerprintsIn, type SessionLine, type UnstampedSession } from '../search/swarm_results.ts';
+import { findChange } from '../pool/resume.ts';
+import type { ResultsLog } from '../pool/search.ts';
+import type { Subject } from '../pool/search_plan.ts';
+import {
+  fingerprintsIn,
+  type ResultsFile,
+  type SessionLine,
+  type UnstampedSession,
+  withScenarioName,
+} from '../search/swarm_results.ts';
 import { createViolation } from '../trace/violation.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { claimDirectory } from '../files/run_files.ts';
 import { readResults, resultsFileName, ResultsWriter } from '../files/results_files.ts';
-import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 export interface TestResultsOptions {
   /** The directory to use, unless another test owns it. `owner` identifies this test. */
   readonly preferred: string;
   readonly owner: readonly unknown[];
-  readonly scenario: string;
-  /** The scenario's file or test, as the CLI names it. */
-  readonly path: string;
-  readonly defaults: ScenarioSizes;
-  readonly code: TestedCode;
-  /** Called with the names of what has changed, if the test cannot resume because of that. */
-  readonly onChanged: (names: readonly string[]) => void;
-  readonly session: Omit<UnstampedSession, 'sources' | 'scenarios' | 'fingerprints' | 'defaults'>;
+  readonly subject: Subject;
+  /** Called with a description of what has changed, if the test cannot resume because of that. */
+  readonly onChanged: (change: string) => void;
+  readonly session: UnstampedSession;
   /** Whether to take over the passes of an earlier run of the same code and shard. */
   readonly resumes: boolean;
 }
 
-export class TestResults {
-  /** The passes that were taken over, by seed. */
-  readonly resumed = new Map<string, SwarmResult>();
+export class TestResults implements ResultsLog {
+  earlier: ResultsFile | undefined;
   private readonly options: TestResultsOptions;
   private unwritten: SwarmResult[] = [];
   /** Null if the file is closed or cannot be written, which must not change the test's verdict. */
@@ -48,7 +49,6 @@ export class TestResults {
     if (options.session.shard.count > 1 || existsSync(options.preferred)) this.keep();
   }
 
-  /** Undefined if there is no file. */
   get path(): string | undefined {
     return this.file?.path;
   }
@@ -88,7 +88,6 @@ export class TestResults {
     this.keep();
   }
 
-  /** Records that a search without a fixed number of runs is complete. */
   end(): void {
     ignoringErrors(() => this.file?.writer.end());
   }
@@ -99,23 +98,24 @@ export class TestResults {
   }
 
   private open(): void {
-    const { preferred, owner, scenario, code, session: given } = this.options;
+    const { preferred, owner, subject, resumes } = this.options;
     const directory = claimDirectory(preferred, owner);
     // The tests of a file share their scenario's default name, and a report tells results apart by name.
-    const name = `${scenario}-${basename(directory)}`;
+    const name = `${subject.scenario.name}-${basename(directory)}`;
+    const { code } = subject.scenario.origin;
+    const { members, clients, durationMs, bugs, etcd } = this.options.session;
+    const options = code.entryForOptions('the test', { members, clients, durationMs, bugs, etcd });
+    const own = { ...this.options.session.fingerprints[subject.scenario.name], ...options };
     const session = {
-      ...given,
-      scenarios: [name],
-      fingerprints: {},
-      defaults: { [name]: this.options.defaults },
-      sources: { [name]: { path: this.options.path } },
+      ...withScenarioName(this.options.session, name),
+      sources: { [name]: { path: subject.address } },
+      fingerprints: { [name]: own },
     };
     const path = join(directory, resultsFileName(session.shard));
-    const { members, clients, durationMs, bugs, etcd } = session;
-    const options = code.entryForOptions('the test', { members, clients, durationMs, bugs, etcd });
-    const own = { ...code.fingerprint, ...options };
-    const fingerprint = { ...(this.options.resumes && this.resume(path, session, own)), ...own };
-    this.unwritten.unshift(...this.resumed.values());
+    if (resumes) this.resume(path, session, name);
+    const resumed = this.earlier?.results ?? [];
+    const fingerprint = { ...resumed[0]?.fingerprint, ...own };
+    this.unwritten.unshift(...resumed);
     for (const other of readdirSync(directory)) {
       const match = /^results(?:-\d+-of-(\d+))?\.jsonl$/.exec(other);
       if (match !== null && Number(match[1] ?? 1) !== session.shard.count)
@@ -128,30 +128,26 @@ export class TestResults {
     };
   }
 
-  /** Takes over the passes in a file if they still apply, and then returns their fingerprint. */
-  private resume(path: string, session: UnstampedSession, own: Fingerprint): Fingerprint | undefined {
-    const { scenario, code, onChanged } = this.options;
+  /** Takes over the passes in a file, if they are of the same search and still hold. */
+  private resume(path: string, session: UnstampedSession, name: string): void {
+    const { subject, onChanged } = this.options;
     const earlier = ignoringErrors(() => readResults(path));
-    if (earlier === undefined) return undefined;
-    const { fingerprint = {} } = fingerprintsIn([earlier]).get(session.scenarios[0] ?? '') ?? {};
-    const changed = code.changesSince(fingerprint, own);
-    if (changed.length > 0) {
-      onChanged(changed);
-      return undefined;
-    }
-    const ignored = { jobs: 0, fingerprints: {}, stamp: '' };
-    if (!isDeepStrictEqual({ ...earlier.sessions[0], ...ignored }, { ...session, ...ignored }))
-      return undefined;
+    if (earlier === undefined) return;
+    const change = findChange(earlier, session, new Map([[name, subject]]));
+    if (change !== undefined) return onChanged(change);
+    const ignored = { fingerprints: {}, stamp: '' };
+    if (!isDeepStrictEqual({ ...earlier.sessions[0], ...ignored }, { ...session, ...ignored })) return;
     // With the whole fingerprint, the test notices an edit between now and its first new seed.
-    for (const result of earlier.results)
-      if (result.passed)
-        this.resumed.set(result.seed, {
-          ...result,
-          scenario,
-          endedMs: 0,
-          ...(this.resumed.size === 0 && { fingerprint }),
-        });
-    return fingerprint;
+    const { fingerprint = {} } = fingerprintsIn([earlier]).get(name) ?? {};
+    const results = earlier.results
+      .filter(({ passed }) => passed)
+      .map((each, at) => ({
+        ...each,
+        scenario: subject.scenario.name,
+        endedMs: 0,
+        ...(at === 0 && { fingerprint }),
+      }));
+    this.earlier = { ...earlier, sessions: [], results, elapsedMs: 0 };
   }
 }
 

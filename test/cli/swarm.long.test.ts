@@ -60,9 +60,7 @@ describe('detcd swarm', () => {
     expect(results.map(({ seed }) => Number(seed)).toSorted((a, b) => a - b)).toEqual([1, 2, 3, 4, 5]);
     const other = again('--seeds', '5', '--resume', '--bug', 'respond-before-fsync');
     expect(other.code).toBe(2);
-    expect(other.err).toMatch(
-      /--resume: .*results\.jsonl was written with bugs \[\], but now it is \["respond/,
-    );
+    expect(other.err).toMatch(/--resume: .*results\.jsonl, because bugs was \[\], but now it is \["respond/);
   });
 
   it('fails, groups the failures, and prints commands that reproduce them', () => {

@@ -12,7 +12,7 @@ const session: SessionLine = {
   sources: {},
   scenarios: [],
   fingerprints: {},
-  goalRuns: 2,
+  goalRuns: { 'leader-isolated': 2 },
   shard: { number: 1, count: 1 },
 };
 

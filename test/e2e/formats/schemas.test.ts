@@ -90,7 +90,7 @@ describe('the schema', { tags: 'slow' }, () => {
       ...tables.split(';').flatMap((statement) => statement.replaceAll(/\s+/g, ' ').trim() || []),
       ...of({
         job: 'fleet/queue.ts#Job',
-        latest: 'swarm.ts#SwarmResult',
+        latest: 'fleet/report.ts#LatestResult',
         verdict: '.ts#TestVerdict',
       }),
     ],

@@ -6,7 +6,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { callback, type Client, node, replay, run, type Scenario } from '../../../sim/api/library.ts';
 import { compareSeeds } from '../../../sim/base/seed.ts';
 import { runSimTest } from '../../../sim/testing/running_test.ts';
-import { singleFaultSeeds } from '../../../sim/testing/test_seeds.ts';
+import { planSingleFaults } from '../../../sim/search/seed_run.ts';
 import { project } from '../runtimes/node/project.ts';
 import { hideFailureNotices } from '../testing/quiet_notices.ts';
 
@@ -32,7 +32,7 @@ const serving = (fromMs: number, toMs: number, more: Scenario = {}): Scenario =>
 });
 
 const seedsOf = (scenario: Scenario, count = 12, isChosen = false): string[] =>
-  singleFaultSeeds({ scenario: loader.loadObject(scenario, testPath), seed: '1' }, count, isChosen);
+  planSingleFaults({ scenario: loader.loadObject(scenario, testPath), seed: '1' }, count, isChosen).seeds;
 
 describe('a restart', () => {
   it.each([

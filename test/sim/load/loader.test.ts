@@ -57,7 +57,7 @@ describe('a scenario with the name of a built-in one', () => {
       detcdIn(folder, 'swarm', name, '--seeds=2', '--duration=1s', '--jobs=1', ...flags);
     swarm('calm-days', '--out=a', '--shard=1/2');
     swarm('./calm-days.mjs', '--out=a', '--shard=2/2');
-    const changed = { code: 2, err: expect.stringContaining('--resume: calm-days has changed') };
+    const changed = { code: 2, err: expect.stringContaining('because calm-days has changed') };
     expect(swarm('./calm-days.mjs', '--out=a', '--shard=1/2', '--resume')).toMatchObject(changed);
     expect(swarm('calm-days', '--out=a', '--shard=2/2', '--resume')).toMatchObject(changed);
     expect(detcdIn(folder, 'show', 'a')).toMatchObject({

@@ -128,8 +128,10 @@ describe('the progress line', () => {
   it('goes to a pipe every 30 s', () => {
     const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
     onTestFinished(() => write.mockRestore());
-    const progress = new SwarmProgress({ runs: Infinity, timeMs: Infinity }, true);
-    for (const elapsedMs of [1000, 30_000, 31_000, 60_000]) progress.update({ results: made, elapsedMs });
+    const progress = new SwarmProgress(true);
+    const limits = { runs: Infinity, timeMs: Infinity };
+    for (const elapsedMs of [1000, 30_000, 31_000, 60_000])
+      progress.update({ results: made, elapsedMs }, limits);
     progress.clear();
     expect(write.mock.calls).toEqual([6, 3].map((rate) => [`swarm  3 runs  ${rate} seeds/min  1 failed\n`]));
   });

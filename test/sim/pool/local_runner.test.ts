@@ -15,10 +15,6 @@ function runnerOf(passes: (run: number) => boolean) {
   const runner = new LocalRunner({
     scenario: loader.loadObject(scenario, 'counted.ts'),
     settings: { bugs: [] },
-    replayStored: () => undefined,
-    isSought: () => false,
-    onRun: () => undefined,
-    onStep: () => undefined,
   });
   return { runner, runs };
 }
@@ -28,7 +24,7 @@ it('repeats only the failure that the test reports', () => {
   runner.run('7');
   const { failure } = runner.run('5');
   expect(runs.count).toBe(2);
-  expect(failure && runner.confirm(failure)).toMatchObject({ seed: '5', problem: null });
+  expect(failure && runner.confirm(failure)).toMatchObject({ result: { seed: '5' }, problem: null });
   expect(runs.count).toBe(3);
 });
 

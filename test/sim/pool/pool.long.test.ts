@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SeedJob } from '../../../sim/pool/worker_pool.ts';
-import { Confirmations, ConfirmingRunner, runOne } from '../../../sim/pool/swarm_runs.ts';
+import { Confirmations, ConfirmingRunner } from '../../../sim/pool/confirming_runner.ts';
+import { executeRun } from '../../../sim/pool/execute_run.ts';
 import { installIn, writeJavaScript } from '../search/swarm/my_scenario.ts';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { waitMsMax } from '../../support/timeouts.ts';
@@ -42,7 +43,7 @@ describe('a thread', () => {
     for (const seed of ['1', '2']) {
       const job = jobOf('calm-days', seed);
       const outcome = await runner.run(job, waitMsMax); // oxlint-disable-line no-await-in-loop
-      const here = runOne(job.run, job.scenario, sizes);
+      const here = executeRun(job.run, job.scenario, sizes).result;
       expect(outcome).toMatchObject({ kind: 'result', result: { digest: here.digest, passed: true } });
     }
     await runner.stop();

@@ -10,11 +10,13 @@ import { type SeedSearch, searchSeeds } from '../../../sim/pool/seed_search.ts';
 import { readResults, resultsFiles } from '../../../sim/files/results_files.ts';
 import { TestProgress } from '../../../sim/testing/test_progress.ts';
 import { TestResults } from '../../../sim/testing/test_results.ts';
-import { jobsOfEnvironment, seedsOfTest } from '../../../sim/testing/test_seeds.ts';
-import type { SwarmResult } from '../../../sim/search/swarm.ts';
+import { jobsOfEnvironment, shardOfEnvironment } from '../../../sim/testing/test_environment.ts';
+import { planSearch } from '../../../sim/pool/search_plan.ts';
+import { withOrigin } from '../../../sim/run/scenario/origin.ts';
+import { loader } from '../../../cli/shared/run_selection.ts';
+import { countRuns, type SwarmResult, swarmRuns } from '../../../sim/search/swarm.ts';
 import { TestedCode } from '../../../sim/load/fingerprint.ts';
 import { fingerprintsIn } from '../../../sim/search/swarm_results.ts';
-import { storedFormats } from '../../../sim/base/stored_formats.ts';
 import { failing, result } from '../search/swarm/results.ts';
 
 afterEach(() => {
@@ -190,12 +192,24 @@ describe('the search for a failing seed', () => {
 });
 
 describe('the seeds of a test', () => {
-  function seedsOf(shard: string, ...args: Parameters<typeof seedsOfTest>): string[] {
-    vi.stubEnv('DETCD_SHARD', shard);
-    const { saved, fresh, freshCount } = seedsOfTest(...args);
-    const rest = Array.from({ [Symbol.iterator]: () => fresh });
-    expect(freshCount).toBe(rest.length);
-    return [...saved, ...rest];
+  function seedsOf(
+    number: number,
+    count: number,
+    known: string[],
+    firstSeed: number,
+    runs: number,
+  ): string[] {
+    const plan = {
+      scenarios: ['s'],
+      stored: { s: known },
+      firstSeed,
+      runs,
+      shard: { number, count },
+      canaryEvery: 0,
+    };
+    const seeds = [...swarmRuns(plan)].map(({ seed }) => seed);
+    expect(countRuns(plan)).toBe(seeds.length);
+    return seeds;
   }
 
   it('are divided among the shards, and each runs once', async () => {
@@ -208,7 +222,7 @@ describe('the seeds of a test', () => {
         fc.integer({ min: 1, max: 6 }),
         (known, from, count, shards) => {
           const parts = range(shards).flatMap((number) =>
-            seedsOf(`${number}/${shards}`, known, from, count, true),
+            seedsOf(Number(number), shards, known, from, count),
           );
           const all = new Set([...known, ...range(count).map((each) => String(Number(each) - 1 + from))]);
           expect([new Set(parts), parts.length]).toEqual([all, all.size]);
@@ -217,12 +231,9 @@ describe('the seeds of a test', () => {
     );
   });
 
-  it('stay together in the first shard if they must find a bug', () => {
-    expect(['1/2', '2/2'].map((shard) => seedsOf(shard, [], 1, 3, false))).toEqual([range(3), []]);
-  });
-
   it('are refused if a variable is invalid', () => {
-    expect(() => seedsOf('3/2', [], 1, 3, true)).toThrow(/^DETCD_SHARD: expected I\/N/);
+    vi.stubEnv('DETCD_SHARD', '3/2');
+    expect(shardOfEnvironment).toThrow(/^DETCD_SHARD: expected I\/N/);
     vi.stubEnv('DETCD_JOBS', 'all');
     expect(jobsOfEnvironment).toThrow(/^DETCD_JOBS: expected a whole number/);
   });
@@ -290,24 +301,12 @@ it('estimates no time if no seed has been added since the last line', () => {
 describe('the results of a test', () => {
   function open(preferred: string, { hash = 'a', count = 1, resumes = false } = {}): TestResults {
     const shard = { number: 1, count };
-    return new TestResults({
-      preferred,
-      owner: [],
-      scenario: 's',
-      path: 'a.test.ts',
-      code: new TestedCode('.', { entries: { 'a.test.ts': hash } }),
-      defaults: { members: 1, clients: 0, durationMs: 1000 },
-      onChanged: () => undefined,
-      session: {
-        kind: 'detcd swarm',
-        version: storedFormats.results.version,
-        build: '1',
-        bugs: [],
-        goalRuns: 0,
-        shard,
-      },
-      resumes,
-    });
+    const builtIn = loader.load('calm-days');
+    const code = new TestedCode('.', { entries: { 'a.test.ts': hash } });
+    const scenario = withOrigin({ ...builtIn, name: 's' }, { ...builtIn.origin, code });
+    const subject = { scenario, address: 'a.test.ts' };
+    const { session } = planSearch([subject], { settings: { bugs: [] }, seeds: 3, singleFaults: 0, shard });
+    return new TestResults({ preferred, owner: [], subject, session, resumes, onChanged: () => undefined });
   }
 
   function written(): string {
@@ -351,6 +350,9 @@ describe('the results of a test', () => {
     const results = open(directory, options);
     results.close();
     const left = resultsFiles(directory).flatMap((path) => readResults(path).results);
-    expect([[...results.resumed.keys()], left.map(({ seed }) => seed)]).toEqual([seeds, seeds]);
+    expect([results.earlier?.results.map(({ seed }) => seed) ?? [], left.map(({ seed }) => seed)]).toEqual([
+      seeds,
+      seeds,
+    ]);
   });
 });

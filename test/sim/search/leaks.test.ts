@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { run } from '../../../sim/api/library.ts';
-import { runOne } from '../../../sim/pool/swarm_runs.ts';
+import { executeRun } from '../../../sim/pool/execute_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { ResourceGauge } from '../../../sim/run/world/resources.ts';
@@ -80,7 +80,9 @@ describe('a Node program', { tags: 'slow' }, () => {
   it('is warned in each run of a swarm, with the same digest', () => {
     const scenario = reconnecting(`fs.openSync('/tmp/a', 'a')`);
     for (const seed of ['1', '2'])
-      expect(runOne({ scenario: scenario.name, seed, canary: false }, scenario, { bugs: [] })).toMatchObject({
+      expect(
+        executeRun({ scenario: scenario.name, seed, canary: false }, scenario, { bugs: [] }).result,
+      ).toMatchObject({
         passed: true,
         digest: runScenario({ scenario, seed }).info.digest,
         warnings: [{ leaked: 'file', location: { line: 3 }, fields: { program: 'app', from: 0, to: 5 } }],
@@ -95,11 +97,11 @@ describe('a Node program', { tags: 'slow' }, () => {
     expect([info.warnings, looks]).toEqual([undefined, 5]);
     const settings = { bugs: [] };
     const planned = { scenario: 'leaks', seed: '1', canary: false };
-    const inSwarm = runOne(planned, leaking(), settings, { limitMs: 1 });
+    const inSwarm = executeRun(planned, leaking(), settings, { limitMs: 1 }).result;
     expect([inSwarm.passed, inSwarm.warnings]).toEqual([true, undefined]);
   });
 
-  it('is warned by `run`, but costs `simTest` and its workers no replay', async () => {
+  it('is warned by `run` and by `simTest`', async () => {
     const { machines } = reconnecting(`fs.openSync('/tmp/a', 'a')`);
     const scenario = { ...resets, machines, check: () => true };
     expect(run(scenario).warnings).toMatchObject([{ leaked: 'file', location: { line: 3 } }]);
@@ -107,10 +109,7 @@ describe('a Node program', { tags: 'slow' }, () => {
     onTestFinished(() => write.mockRestore());
     const path = join(folderWith({}), 'leaks.test.ts');
     await runSimTest(loader, 'leaks', { jobs: 1, seeds: 2 }, scenario, path);
-    expect(write.mock.calls.flat().join('')).toMatch(/^PASSED(?![^]*descriptors)/);
-    const planned = { scenario: 'leaks', seed: '1', canary: false };
-    const leaking = reconnecting(`fs.openSync('/tmp/a', 'a')`);
-    expect(runOne(planned, leaking, { bugs: [] }, { isSingleRun: true }).warnings).toBeUndefined();
+    expect(write.mock.calls.flat().join('')).toMatch(/^PASSED[^]*app leaks file descriptors/);
   });
 
   it.each([

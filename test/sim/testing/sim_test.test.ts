@@ -217,7 +217,9 @@ describe('simTest', () => {
   });
 
   it('demands that some seed reaches each goal', { tags: 'slow' }, async () => {
-    expect(await failureOf({ seeds: 2, goals: true })).toBe('none of 2 seeds reached this goal: a seven');
+    expect(await failureOf({ seeds: 2, goals: true })).toMatch(
+      / never reached this goal in 2 runs: a seven$/,
+    );
     expect(await failureOf({ seeds: 2, from: 6, goals: true })).toBe('');
     expect(await failureOf({ seeds: 9, from: 14, goals: true })).toBe('');
   });

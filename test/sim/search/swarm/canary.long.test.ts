@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { findScenario } from '../../../../scenarios/catalogue.ts';
-import { runOne } from '../../../../sim/pool/swarm_runs.ts';
+import { executeRun } from '../../../../sim/pool/execute_run.ts';
 import type { CompleteScenario } from '../../../../sim/run/scenario/scenario.ts';
 import { canary, tally } from '../../../../sim/search/swarm.ts';
 import { runs } from '../../../support/runs.ts';
@@ -8,7 +8,7 @@ import { runs } from '../../../support/runs.ts';
 const scenario = findScenario(canary.scenario) as CompleteScenario;
 const seeds = Array.from({ length: runs(20, 100) }, (_, at) => String(at + 1));
 const runOf = (seed: string, isCanary: boolean) =>
-  runOne({ scenario: scenario.name, seed, canary: isCanary }, scenario, { bugs: [] });
+  executeRun({ scenario: scenario.name, seed, canary: isCanary }, scenario, { bugs: [] }).result;
 
 it('an invariant and the check of the history detect every canary, in a small run', () => {
   const results = seeds.map((seed) => runOf(seed, true));

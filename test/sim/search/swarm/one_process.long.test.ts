@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { failpointSites } from '../../../../core/server/config.ts';
 import { catalogue, findScenario } from '../../../../scenarios/catalogue.ts';
-import { runOne } from '../../../../sim/pool/swarm_runs.ts';
+import { executeRun } from '../../../../sim/pool/execute_run.ts';
 import type { SwarmResult } from '../../../../sim/search/swarm.ts';
 import { detcdIn } from '../../../cli/run_here.ts';
 import { runs } from '../../../support/runs.ts';
@@ -18,7 +18,7 @@ function run(number: number): SwarmResult {
   const scenario = catalogue[number % catalogue.length];
   if (scenario === undefined) throw new Error('the catalogue is empty');
   const seed = String(1 + Math.floor(number / catalogue.length));
-  return runOne({ scenario: scenario.name, seed, canary: false }, scenario, settings);
+  return executeRun({ scenario: scenario.name, seed, canary: false }, scenario, settings).result;
 }
 
 function heapBytes(): number {
@@ -30,7 +30,9 @@ describe('a result', () => {
   it('reports which failpoints were armed and which fired', () => {
     const scenario = findScenario('compaction-storm');
     if (scenario === undefined) throw new Error('the catalogue lacks compaction-storm');
-    const made = runOne({ scenario: scenario.name, seed: '1', canary: false }, scenario, { bugs: [] });
+    const made = executeRun({ scenario: scenario.name, seed: '1', canary: false }, scenario, {
+      bugs: [],
+    }).result;
     const counts = Object.entries(made.failpoints ?? {});
     expect(counts.length).toBeGreaterThan(0);
     expect(counts.some(([, count]) => count > 0)).toBe(true);

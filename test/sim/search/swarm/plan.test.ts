@@ -3,7 +3,7 @@ import { swarmOptions } from '../../../../cli/commands/swarm.ts';
 import { catalogue } from '../../../../scenarios/catalogue.ts';
 import { swarmRound } from '../../../../scenarios/swarm_round.ts';
 import { swarmWeights } from '../../../../scenarios/swarm_weights.ts';
-import { plannedRuns } from '../../../../sim/pool/campaign.ts';
+import { planSearch } from '../../../../sim/pool/search_plan.ts';
 import { whyNotOnUpstream } from '../../../../sim/services/etcd/service.ts';
 import {
   canary,
@@ -87,18 +87,22 @@ it('gives every scenario a full run in each round after the first', () => {
 describe('the default swarm', { tags: 'slow' }, () => {
   const isWholeApi = ({ scenario }: { scenario: string }): boolean => scenario.startsWith('whole-api');
 
-  const options = () => swarmOptions([], { from: 1, jobs: 1, out: 'unused', canary: false });
+  const planned = () => {
+    const options = swarmOptions([], { jobs: 1, out: 'unused', canary: false });
+    return planSearch(options.subjects, options);
+  };
 
   it('gives each scenario its weight in runs, and reaches all of them early', () => {
-    const runs = [...plannedRuns(options().plan)];
+    const runs = [...swarmRuns(planned().plan)];
     const byScenario = Map.groupBy(runs, ({ scenario }) => scenario);
     for (const [name, weight] of swarmWeights) expect(byScenario.get(name), name).toHaveLength(weight);
     expect(new Set(runs.slice(0, 150).map(({ scenario }) => scenario)).size).toBe(catalogue.length);
   });
 
   it('can check the goals of every scenario no later than with equal weights', () => {
-    const { plan: defaultPlan, goalRuns } = options();
-    const runs = [...swarmRuns({ ...(defaultPlan as SwarmPlan), runs: goalRuns * catalogue.length })];
+    const { plan: defaultPlan, session } = planned();
+    const goalRuns = Math.max(...Object.values(session.goalRuns));
+    const runs = [...swarmRuns({ ...defaultPlan, runs: goalRuns * catalogue.length })];
     const fullRunsOf = (name: string) =>
       runs.filter(({ scenario, isShort }) => scenario === name && !isShort);
     const late = catalogue.filter(({ name }) => fullRunsOf(name).length * fullLengthEvery < goalRuns);

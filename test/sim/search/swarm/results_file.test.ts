@@ -25,7 +25,7 @@ const session: SessionLine = {
   sources: {},
   scenarios: [],
   fingerprints: {},
-  goalRuns: 2,
+  goalRuns: { a: 2, b: 2, 'calm-days': 2 },
   shard: { number: 1, count: 1 },
 };
 
@@ -63,6 +63,14 @@ describe('a results file', () => {
     const results = fingerprints.map((fingerprint, at) => result('a', at, { fingerprint }));
     const { results: read } = readResults(written('once.jsonl', results));
     expect(read.map(({ fingerprint }) => fingerprint)).toEqual([{ a: '1' }, undefined, { b: '2' }]);
+  });
+
+  it('applies the one limit for goals of version 3 to each scenario', () => {
+    const old = { ...session, version: 3, goalRuns: 2 } as unknown as SessionLine;
+    const runs = [1, 2].map((seed) => result('x', seed, { missed: ['g'] }));
+    const file = readResults(written('version-3.jsonl', runs, old));
+    expect(file.sessions[0]?.goalRuns).toEqual({ x: 2 });
+    expect(collect([file]).verdict.reasons).toMatchObject([{ messageId: 'swarm/goal-missed' }]);
   });
 
   it('ignores an incomplete last line, which the next session truncates', () => {

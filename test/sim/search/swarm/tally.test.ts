@@ -1,12 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  canary,
-  failureReasons,
-  type SwarmResult,
-  tally,
-  unreachedGoals,
-} from '../../../../sim/search/swarm.ts';
+import { canary, type SwarmResult, tally } from '../../../../sim/search/swarm.ts';
+import { failureReasons } from '../../../../sim/search/search_verdict.ts';
 import { failing, result } from './results.ts';
 import { msg } from '../../../../sim/base/message.ts';
 import {
@@ -108,23 +103,25 @@ describe('a tally', () => {
 
   it('fails for each failure reason, and passes without one', () => {
     const passing = [result('a', 1, { reached: ['g'] }), result('a', 2, { missed: ['g'] })];
-    expect(failureReasons(tally(passing), 2)).toEqual([]);
+    expect(failureReasons(tally(passing), { a: 2 })).toEqual([]);
     expect(verdictOf([...passing, failing('a', 3, 'c', 's')], 'test').reasons).toMatchObject([
       { message: '1 of 3 runs failed' },
     ]);
     const missed = tally([result('a', 1, { missed: ['g'] }), result('a', 2, { missed: ['g'] })]);
-    expect(failureReasons(missed, 2)).toMatchObject([{ message: 'a never reached this goal in 2 runs: g' }]);
-    expect(failureReasons(missed, 3)).toEqual([]);
-    expect(unreachedGoals(missed, 0)).toEqual([]);
+    expect(failureReasons(missed, { a: 2 })).toMatchObject([
+      { message: 'a never reached this goal in 2 runs: g' },
+    ]);
+    expect(failureReasons(missed, { a: 3 })).toEqual([]);
+    expect(failureReasons(missed, { a: 0 })).toEqual([]);
     const silent = tally([...passing, result('power-failure', 1, { canary: true })]);
-    expect(failureReasons(silent, 2)).toMatchObject([
+    expect(failureReasons(silent, { a: 2 })).toMatchObject([
       { message: 'the canary, respond-before-fsync, was not found in 1 runs' },
     ]);
     const threw = tally([
       ...passing,
       result('power-failure', 1, { canary: true, passed: false, digest: null }),
     ]);
-    expect(failureReasons(threw, 2)).toHaveLength(1);
+    expect(failureReasons(threw, { a: 2 })).toHaveLength(1);
   });
 
   it('needs the invariant and the check of the history to detect a canary', () => {
@@ -138,21 +135,28 @@ describe('a tally', () => {
       result('a', seed, { durationMs, missed: ['g'] }),
     );
     const counted = tally(runs, { fullDurationsMs: new Map([['a', 1000]]) });
-    expect(unreachedGoals(counted, 6)).toMatchObject([{ goal: 'g', of: 3, ofFull: 2 }]);
-    expect(unreachedGoals(counted, 7)).toEqual([]);
-    expect(unreachedGoals(tally(runs), 6)).toEqual([]);
+    expect(failureReasons(counted, { a: 6 })).toMatchObject([{ fields: { goal: 'g' } }]);
+    expect(failureReasons(counted, { a: 7 })).toEqual([]);
+    expect(failureReasons(tally(runs), { a: 6 })).toEqual([]);
+  });
+
+  it('gives a goal no chance in a single fault, and checks each scenario by its own limit', () => {
+    const missing = (name: string, seed: string) => ({ ...result(name, 1, { missed: ['g'] }), seed });
+    const counted = tally([missing('a', '1'), missing('a', '1f1'), missing('b', '1'), missing('b', '2')]);
+    expect(failureReasons(counted, { a: 2, b: 2 })).toMatchObject([{ fields: { scenario: 'b' } }]);
+    expect(failureReasons(counted, { a: 1, b: 0 })).toMatchObject([{ fields: { scenario: 'a' } }]);
   });
 
   it('counts a repeated run once, reports differing digests, and keeps the failure', () => {
     const twice = tally([result('a', 1), result('a', 1)]);
     expect(twice.runs).toBe(1);
-    expect(failureReasons(twice, 1)).toEqual([]);
+    expect(failureReasons(twice, { a: 1 })).toEqual([]);
     const other = tally([result('a', 1), { ...failing('a', 1, 'c', 's'), digest: 'other' }]);
     expect(other.runs).toBe(1);
     expect(other.failedRuns).toBe(1);
     expect(other.disagreements).toEqual([{ scenario: 'a', seed: '1', digests: ['a-1', 'other'] }]);
     expect(
-      failureReasons(other, 1)
+      failureReasons(other, { a: 1 })
         .map(({ message }) => message)
         .join(),
     ).toContain('a seed 1 is not deterministic');
