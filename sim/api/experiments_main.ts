@@ -1,10 +1,12 @@
 /**
- * The entry point of the process of sim/pool/experiments.ts. Its argument is its limit of memory in bytes. A
- * thread runs the experiments, so this one is free to kill the process at a limit, whatever a program does.
+ * The entry point of the process of sim/pool/experiments.ts. Its argument is its limit of memory in bytes, and
+ * stdin has its task. A thread runs the experiments, so this one is free to kill the process at a limit,
+ * whatever a program does.
  *
  * The experiments count their work in events, which gives the same result on every computer. These limits
  * end only a replay that is stuck inside one event.
  */
+import { buffer } from 'node:stream/consumers';
 import { startThread } from '../../core/host/threads.ts';
 
 const memoryBytesMax = Number(process.argv[2]);
@@ -28,7 +30,10 @@ function cpuMs(): number {
 
 // With a larger heap than the process may have, V8 does not abort first, which could write a core file.
 const maxOldGenerationSizeMb = (2 * memoryBytesMax) / 2 ** 20;
-startThread('experiments', { resourceLimits: { maxOldGenerationSizeMb } })
+startThread('experiments', {
+  workerData: await buffer(process.stdin),
+  resourceLimits: { maxOldGenerationSizeMb },
+})
   .on('message', (next: 'replay' | 'forcing') => {
     if (step.isReplay && step.cpuMsMax === stepCpuMsMax)
       slowestCpuMs = Math.max(slowestCpuMs, cpuMs() - step.startCpuMs);

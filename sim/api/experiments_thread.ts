@@ -1,7 +1,7 @@
-/** The thread of experiments_main.ts. It reads an `ExperimentTask` from stdin, and reports its events. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/** The thread of experiments_main.ts. Its `workerData` is a serialized `ExperimentTask`. */
+import { writeFileSync } from 'node:fs';
 import { deserialize } from 'node:v8';
-import { parentPort } from 'node:worker_threads';
+import { parentPort, workerData } from 'node:worker_threads';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { explainRun } from '../explain/explain.ts';
 import { readProjectFile } from '../host/project_paths.ts';
@@ -14,7 +14,7 @@ import { withUpstream } from '../services/etcd/upstream/service.ts';
 import { decodeRunFile } from '../trace/codec.ts';
 import { withFigures } from '../trace/summary/run_figures.ts';
 
-const { scenario, base, bytes, shrunk, tried } = deserialize(readFileSync(0)) as ExperimentTask;
+const { scenario, base, bytes, shrunk, tried } = deserialize(workerData as Uint8Array) as ExperimentTask;
 const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
 
 /** The write is complete before the next replay, which may kill the process. */

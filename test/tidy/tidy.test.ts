@@ -166,6 +166,7 @@ describe('layering', () => {
         isUnder(source, 'sim/') && importsOf(source).some((target) => target.startsWith('scenarios/')),
     );
     expect(importers.map(({ path }) => path)).toEqual([
+      'sim/api/experiments_thread.ts',
       'sim/api/library.ts',
       'sim/api/nested_types.ts',
       'sim/api/pool_thread.ts',
