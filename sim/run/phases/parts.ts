@@ -380,7 +380,7 @@ export class RunParts {
         // `topics.flatMap(logs)` passes an index.
         const isGiven = given !== undefined && typeof given !== 'number';
         const onlyNew = isGiven && checkInput(logsOptions, given, 'logs()').onlyNew === true;
-        return world.logs.find(topic, onlyNew ? cursors : undefined);
+        return world.logs.find(topic, { cursors: onlyNew ? cursors : undefined, isLazy: !world.isOver });
       },
       file: (machine, path) => readFile(world, machine, path),
       history: ((filter) => history.read(filter, cursors)) as RunState['history'],

@@ -1,7 +1,7 @@
 /**
  * Gives a scenario's properties the workload's operations and the run's faults, and selects operations by the
  * filter that `history()` and `measure()` share. It builds nothing until a property reads it. An invariant
- * reads after every event, so a read costs only the operations that have changed, and a copy of its result.
+ * reads after every event, so a read costs only the operations that have changed, and those that it uses.
  *
  * An operation is `during` a fault if it began while the fault lasted, unless it succeeded only afterwards:
  *
@@ -91,7 +91,10 @@ export class History {
     const entries = this.select(filter, 'history', cursors);
     if (recorder === null) return entries;
     // An invariant held until the latest change. A loop in `check` stops at the operation that fails it.
-    const read = { operations: entries.slice(), suspect: isOver ? undefined : this.lastChangedId };
+    const read = {
+      operations: this.select(filter, 'history', cursors),
+      suspect: isOver ? undefined : this.lastChangedId,
+    };
     recorder.reads.push(read);
     if (!isOver) return entries;
     // The entries themselves must be those of a run without a recorder, as a property may compare them.
@@ -128,7 +131,7 @@ export class History {
         .map(({ entry }) => entry);
     }
     selection.update(rows, this.changes);
-    if (faults === undefined) return selection.between(fromMs, toMs);
+    if (faults === undefined) return selection.between(fromMs, toMs, !this.world.isOver);
     const firstMs = Math.min(...faults.map((each) => each.fromMs));
     const lastMs = Math.max(...faults.map((each) => each.toMs));
     return selection.between(Math.max(fromMs, firstMs), Math.min(toMs, lastMs)).filter(isInTime);

@@ -2,6 +2,7 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import { type LogEntry, parseLogLine, withoutColours } from '../../trace/log_formats.ts';
 import { frozenCopy } from './frozen_copy.ts';
+import { LazyCopies } from './lazy_copies.ts';
 import type { ReadCursors } from './read_cursors.ts';
 
 /** A logged line, with the fields of the object that was logged or of the line's JSON. */
@@ -40,23 +41,36 @@ const continuationsMax = 200;
 export class Logs {
   readonly lines: LogLine[] = [];
   private readonly entries: (LogEntry & { readonly record: LogRecord })[] = [];
-  private readonly topics = new Map<string, { scanned: number; readonly found: LogRecord[] }>();
+  private readonly topics = new Map<
+    string,
+    { scanned: number; readonly found: LogRecord[]; readonly copies: LazyCopies<LogRecord> }
+  >();
   private lastFound: { readonly records: readonly LogRecord[]; readonly length: number } | undefined;
 
   add(line: LogLine): void {
     this.lines.push(line);
   }
 
-  /** See `RunState.logs`. With `cursors`, it returns only the new lines. */
-  find(topic = '', cursors?: ReadCursors): LogRecord[] {
-    const index = this.topics.getOrInsertComputed(topic, () => ({ scanned: 0, found: [] }));
+  /** See `RunState.logs`. With `cursors`, it returns only the new lines. Otherwise the copy may be lazy. */
+  find(
+    topic = '',
+    { cursors, isLazy = false }: { cursors?: ReadCursors | undefined; isLazy?: boolean } = {},
+  ): LogRecord[] {
+    const index = this.topics.getOrInsertComputed(topic, () => ({
+      scanned: 0,
+      found: [],
+      copies: new LazyCopies(),
+    }));
     const matches = (text: string): boolean =>
       text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
     for (; index.scanned < this.lines.length; index.scanned++) {
       const { headings, record } = this.entryAt(index.scanned);
       if (topic === '' || headings.some(matches)) index.found.push(record);
     }
-    const records = cursors?.newItemsOf(`logs ${topic}`, index.found) ?? index.found.slice();
+    const { found, copies } = index;
+    const records =
+      cursors?.newItemsOf(`logs ${topic}`, found) ??
+      (isLazy ? copies.create(found.length, (from, to) => found.slice(from, to)) : found.slice());
     this.lastFound = { records, length: records.length };
     return records;
   }

@@ -1,4 +1,5 @@
 /** The history and the logs that properties read: they are immutable, and an invariant can read each part once. */
+import { types } from 'node:util';
 import { describe, expect, it, vi } from 'vitest';
 import { steadyWrites } from '../../../../scenarios/api.ts';
 import {
@@ -15,6 +16,7 @@ import {
 } from '../../../../sim/api/library.ts';
 import { Selection } from '../../../../sim/run/properties/selection.ts';
 import { frozenCopy } from '../../../../sim/run/world/frozen_copy.ts';
+import { lazyLengthMin } from '../../../../sim/run/world/lazy_copies.ts';
 
 const echo: Scenario = {
   machines: {
@@ -167,6 +169,28 @@ describe('`onlyNew`', { tags: 'slow' }, () => {
       '`onlyNew`',
     );
   });
+});
+
+it('a long list keeps its contents while the run goes on', { tags: 'slow' }, () => {
+  const kept: { readonly lazy: unknown[]; readonly plain: unknown[] }[] = [];
+  const keeps = ({ history, logs }: RunState): void => {
+    const { length } = history();
+    if (length < lazyLengthMin + 50 + 50 * kept.length) return;
+    // Both are lazy, because nothing has needed a whole list lately.
+    for (const [lazy, other] of [
+      [history(), history()],
+      [logs('served'), logs('served')],
+    ] as const)
+      kept.push({ lazy, plain: other.slice(0) });
+  };
+  expect(runWith({ clients: 20, durationMs: 2000, always: { keeps } }).passed).toBe(true);
+  expect(kept.length).toBeGreaterThan(3);
+  expect(kept.every(({ lazy }) => types.isProxy(lazy))).toBe(true);
+  expect(kept.some(({ plain }) => plain.some((each) => (each as HistoryEntry).status === 'pending'))).toBe(
+    true,
+  );
+  for (const { lazy, plain } of kept)
+    expect(plain.every((each, at) => each === lazy[at]) && lazy.length).toBe(plain.length);
 });
 
 it('a filter examines an operation when it changes, and not at every event', { tags: 'slow' }, () => {
