@@ -62,8 +62,8 @@ export function unique(values: readonly unknown[]): void;
 /** Throws if two items, or their values in `field`, are equal. The error's finding cites them. */
 export function unique(items: readonly unknown[], field?: string): void {
   currentAssertions()?.uniqueLengths.push(items.length);
-  const seen = new Map<string, unknown>();
-  for (const item of items) {
+  const { seen, compared } = comparedPrefixOf(items, field);
+  for (const item of compared.length === 0 ? items : items.slice(compared.length)) {
     const value: unknown = field === undefined ? item : (item as LogRecord)[field];
     if (value === undefined)
       throw new Error(
@@ -87,7 +87,33 @@ export function unique(items: readonly unknown[], field?: string): void {
       throw Object.assign(new Error(finding.message), { finding: { ...finding, ...evidence } });
     }
     seen.set(key, item);
+    compared.push(item);
+    // A value that may change must be compared again.
+    if (typeof value === 'object' || !Object.isFrozen(item)) comparedPrefixes.delete(Object(compared[0]));
   }
+}
+
+/** The items that `unique` has found to differ, in order and by their values. */
+interface ComparedPrefix {
+  readonly compared: unknown[];
+  readonly seen: Map<string, unknown>;
+}
+
+/** By a list's first record and the field. An invariant passes the same records after every event. */
+const comparedPrefixes = new WeakMap<object, Map<string, ComparedPrefix>>();
+
+function comparedPrefixOf(items: readonly unknown[], field: string | undefined): ComparedPrefix {
+  const fresh = { compared: [], seen: new Map() };
+  if (field === undefined || Object(items[0]) !== items[0]) return fresh;
+  const byField = comparedPrefixes.getOrInsertComputed(items[0] as object, () => new Map());
+  const known = byField.get(field);
+  const isPrefix =
+    known !== undefined &&
+    known.compared.length <= items.length &&
+    items.every((item, at) => at >= known.compared.length || item === known.compared[at]);
+  if (isPrefix) return known;
+  byField.set(field, fresh);
+  return fresh;
 }
 
 /**

@@ -8,11 +8,13 @@ import {
   etcd,
   type HistoryEntry,
   impossible,
+  type LogRecord,
   none,
   type OperationFilter,
   run,
   type RunState,
   type Scenario,
+  unique,
 } from '../../../../sim/api/library.ts';
 import { Selection } from '../../../../sim/run/properties/selection.ts';
 import { frozenCopy } from '../../../../sim/run/world/frozen_copy.ts';
@@ -169,6 +171,32 @@ describe('`onlyNew`', { tags: 'slow' }, () => {
       '`onlyNew`',
     );
   });
+});
+
+it('unique() finds a duplicate in records that it has partly compared before', () => {
+  const [a, b, c, again] = [1, 2, 3, 2].map((id) => frozenCopy({ id, kind: 'x' }));
+  const changing = { id: 4 };
+  const isUnique = (field: string, ...records: unknown[]): boolean => {
+    try {
+      unique(records as LogRecord[], field);
+      return true;
+    } catch {
+      return false;
+    }
+  };
+  expect([isUnique('id', a, b), isUnique('id', a, b, c), isUnique('id', a, again)]).toEqual([
+    true,
+    true,
+    true,
+  ]);
+  expect([isUnique('id', a, again, b), isUnique('id', a, again, b), isUnique('kind', a, again)]).toEqual([
+    false,
+    false,
+    false,
+  ]);
+  expect([isUnique('id', a), isUnique('id', a, changing)]).toEqual([true, true]);
+  changing.id = 1;
+  expect(isUnique('id', a, changing)).toBe(false);
 });
 
 it('a long list keeps its contents while the run goes on', { tags: 'slow' }, () => {
