@@ -5,7 +5,7 @@ import { steadyWrites } from 'detcd/etcd';
 // leader, which shows only if the recovery phase leaves the old leader out.
 const split = {
   machines: { etcd: etcd({ members: 3 }) },
-  bugs: process.env.FIXED ? [] : ['silent-to-lower-prevote'],
+  bugs: ['silent-to-lower-prevote'],
   clients: 1,
   durationMs: 8000,
   workload: steadyWrites(),
