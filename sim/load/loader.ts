@@ -134,7 +134,7 @@ function loaded(scenario: CompleteScenario, origin: LoadedScenario['origin']): L
 }
 
 /** The kinds of service and of workload that run a user's program. */
-const programKinds: ReadonlySet<string> = new Set(['node', 'go', 'tests']);
+const programKinds: ReadonlySet<string> = new Set(['callback', 'node', 'go', 'tests']);
 
 /** Returns the scenario with these variables in its `env`. Throws UsageError if it has no program. */
 export function withVariables(
@@ -146,7 +146,7 @@ export function withVariables(
   const kinds = withoutCombinations(machines).map(({ kind }) => kind);
   if (typeof workload === 'object') kinds.push(workload.runtime);
   if (!kinds.some((kind) => programKinds.has(kind)))
-    throw new UsageError(`--env: ${scenario.name} runs no Node or Go program of yours. Remove the flag.`);
+    throw new UsageError(`--env: ${scenario.name} runs no program of yours. Remove the flag.`);
   const values = valuesOf(variables);
   const extend = (each: CompleteScenario): CompleteScenario => ({ ...each, env: { ...each.env, ...values } });
   const { reload } = origin;

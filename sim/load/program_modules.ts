@@ -1,8 +1,7 @@
 import { createProgramHost } from '../runtimes/callback/modules/program_host.ts';
-import { createGlobal } from './program_globals.ts';
 
 /** The argument of the bundle of a scenario's programs (runtimes/node/bundler_program.ts). */
-export const programHost = createProgramHost(createGlobal);
+export const programHost = createProgramHost();
 
 /** Whether the programs in a scenario's bundle use `async`, a global object, a package, or one of Node's modules. */
 export function needsProgramBundle(code: string): boolean {

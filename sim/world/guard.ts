@@ -71,6 +71,8 @@ interface GuardState {
   /** The globals of the process whose code is running. */
   active: ProcessGlobals | null;
   hostPromise: PromiseConstructor;
+  /** See `sealProcesses`. */
+  seal?: () => () => void;
   /** The innermost call of `deterministic`. It gets its watch when the first process runs. */
   scope: { readonly undo: (() => void)[]; watch?: RealWorkWatch } | null;
 }
@@ -90,6 +92,14 @@ export function activeGlobals(): ProcessGlobals | null {
   return state.active;
 }
 
+/**
+ * Registers the changes to the host's globals that its processes need. `seal` is called when the first process
+ * of a run starts, and its result when the run ends.
+ */
+export function sealProcesses(seal: () => () => void): void {
+  state.seal = seal;
+}
+
 /** Whether this code was called during a run. */
 export function isInRun(): boolean {
   return state.scope !== null;
@@ -104,6 +114,7 @@ export function switchGlobals(next: ProcessGlobals | null): ProcessGlobals | nul
   if (next !== null && state.scope !== null && state.scope.watch === undefined) {
     state.scope.watch = new RealWorkWatch(() => state.active && state.active.onRealWork.bind(state.active));
     state.scope.undo.push(state.scope.watch.stop, ...alsoReplaced.map((each) => intercept(each, 'allow')));
+    if (state.seal !== undefined) state.scope.undo.push(state.seal());
   }
   state.scope?.watch?.flush();
   state.active = next;
@@ -185,7 +196,7 @@ export function deterministic<Result>(work: () => Result): Result {
   } finally {
     // The watchdog ends a turn without running its `finally` blocks.
     switchGlobals(null);
-    for (const restore of undo) restore();
+    for (const restore of undo.reverse()) restore();
     state.scope = outer.scope;
     state.isSuspended = outer.isSuspended;
     switchGlobals(outer.active);

@@ -78,7 +78,7 @@ export interface Process {
    * Handles SIGTERM. The process is killed unless it calls `host.exit` within its grace period. Without this
    * method it exits at once.
    */
-  onTerminate?(): void;
+  onTerminate?: (() => void) | undefined;
   /** Called just before the process is killed at the end of its grace period, to log what kept it alive. */
   onGraceExpired?(): void;
   /**

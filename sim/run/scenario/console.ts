@@ -1,5 +1,5 @@
 /**
- * The `console` of a scenario's own code: its checks, properties, scripts and callback programs. One seed is
+ * The `console` of a scenario's own code: its checks, properties, scripts and workloads. One seed is
  * run many times, to confirm, shrink and explain it, so a run prints only if its caller gives it a console.
  */
 import { withoutGuard } from '../../world/guard.ts';

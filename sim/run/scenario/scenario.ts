@@ -91,7 +91,7 @@ export interface Scenario<
   /** The service that the workload, `--members` and `nemesis.leader()` refer to (default: the first one). */
   readonly primary?: Primary;
   /**
-   * Environment variables for all Node and Go programs, including the workload's (default: none). They
+   * Environment variables for all programs, including the workload's (default: none). They
    * override a program's own `env`, and `--env` overrides them. An undefined value sets nothing.
    */
   readonly env?: Readonly<Record<string, string | undefined>>;

@@ -135,6 +135,11 @@ export interface CallbackOptions {
    * 10,000). A burst may be ten times as large. Beyond that, the run fails with `process/no-storm`.
    */
   readonly eventsPerSecondMax?: number;
+  /**
+   * The program's environment variables (default: none). `process.env` has nothing of the host's environment,
+   * but it has HOSTNAME and HOME. TZ and LANG set the time zone and the locale (default: UTC and en-US).
+   */
+  readonly env?: Readonly<Record<string, string>>;
   /** Describes a message on the timeline, which otherwise shows its `type`. */
   describe?(this: void, message: unknown): string;
 }
@@ -150,6 +155,7 @@ const optionsSchema = z
     countMin: wholeNumber(1, membersMax),
     namePrefix: z.string().min(1),
     eventsPerSecondMax: wholeNumber(1),
+    env: z.record(z.string(), z.string()),
     describe: syncFunction,
   })
   .partial();
@@ -184,6 +190,7 @@ export function callback<Running extends Program>(
     members: count,
     membersMin: countMin,
     ...(namePrefix !== undefined && { namePrefix }),
+    ...(options.env && { env: options.env }),
     hasRoles: true,
     options: { ...options, program },
     create({ spawn, members, reload }) {
@@ -221,7 +228,7 @@ const initialStatus: NodeStatus = { role: 'follower' };
 function callbackRuntime<Running extends Program>(
   start: ProgramFunction<Running>,
   group: readonly number[],
-  { describe, eventsPerSecondMax = 10_000 }: CallbackOptions,
+  { describe, env, eventsPerSecondMax = 10_000 }: CallbackOptions,
 ): Runtime<CallbackProcess<Running>> {
   const members = group.map((_, i) => i + 1);
   const peer = (host: ProcessHost, to: number): number => {
@@ -237,7 +244,7 @@ function callbackRuntime<Running extends Program>(
     start(host) {
       let status = initialStatus;
       const storms = new StormGuard(host, eventsPerSecondMax);
-      const loop = new EventLoop(host, storms);
+      const loop = new EventLoop(host, storms, { ...env, ...host.world.env });
       const publish = (given: NodeStatus): void => {
         host.setStatus(withMachineNumbers(given, group));
         status = { ...given };
@@ -305,6 +312,11 @@ class CallbackProcess<Running extends Program> implements Process {
 
   constructor(host: ProcessHost, loop: EventLoop, group: readonly number[], status: () => NodeStatus) {
     [this.host, this.loop, this.group, this.status] = [host, loop, group, status];
+  }
+
+  get onTerminate(): (() => void) | undefined {
+    const job = this.loop.handlers?.onTerminate();
+    return job && (() => this.loop.run(job));
   }
 
   /** Takes what the program's function has returned. */

@@ -11,7 +11,8 @@
  * simulation. That is a usage error, even if the program catches it.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import { UsageError } from '../../base/usage_error.ts';
+import { isUsageError, UsageError } from '../../base/usage_error.ts';
+import { ProgramError } from '../../run/machines/datagrams.ts';
 import { ProcessEnded, type ProcessHost } from '../../run/machines/process.ts';
 import { readJavaScriptStack } from '../../run/machines/spin.ts';
 import type { SourceLine } from '../../trace/violation.ts';
@@ -52,7 +53,7 @@ function usageError([first]: readonly SourceLine[], problem: string): UsageError
 const promises = createPromise({
   enqueue: (job) => loopForJob()?.enqueue(job),
   bindContext: (job) => currentLoop()?.context.bind(job) ?? job,
-  checkRejection: (check) => loopForJob()?.checkRejection(check),
+  checkRejection: (...args) => loopForJob()?.checkRejection(...args),
 });
 const fromAsync = installAsyncHelpers(promises, asyncHelpersKey);
 
@@ -60,6 +61,14 @@ const fromAsync = installAsyncHelpers(promises, asyncHelpersKey);
 export const ProgramPromise: PromiseConstructor = promises.Promise;
 
 const useNode = 'or run it with node() instead of callback()';
+
+/** The handlers that a program has registered with its `process`. Each returns whether one took the event. */
+interface ProcessHandlers {
+  onUncaught(error: unknown, origin: 'uncaughtException' | 'unhandledRejection'): boolean;
+  onUnhandled(reason: unknown, promise: object): boolean;
+  /** Returns the job that handles SIGTERM, if the program listens for it. */
+  onTerminate(): Job | undefined;
+}
 
 /** The queues, timers and globals of one process. */
 export class EventLoop implements ProcessGlobals, GlobalsHost {
@@ -69,6 +78,11 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   readonly properties = new OwnProperties();
   /** When the process started, on its machine's monotonic clock. */
   readonly startedNs: number;
+  /** The environment variables that the scenario gives it. */
+  readonly variables: Readonly<Record<string, string>>;
+  /** Its globals and Node's modules (modules/boot.ts), once it has used any. A browser has none. */
+  boot: object | undefined;
+  handlers: ProcessHandlers | undefined;
   private readonly storms: StormGuard;
   private readonly ticks: Job[] = [];
   private readonly microtasks: Job[] = [];
@@ -77,8 +91,9 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   private ownRandom: RandomStream | undefined;
   private ownFunctions: ProcessGlobals['functions'] | undefined;
 
-  constructor(host: ProcessHost, storms: StormGuard) {
+  constructor(host: ProcessHost, storms: StormGuard, variables: Readonly<Record<string, string>> = {}) {
     this.host = host;
+    this.variables = variables;
     this.storms = storms;
     this.startedNs = host.nowNs();
   }
@@ -96,8 +111,7 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   run(work: Job): void {
     const outer = switchGlobals(this);
     try {
-      work();
-      this.context.leave();
+      this.attempt(work);
       this.drain();
     } catch (error) {
       this.context.leave();
@@ -113,15 +127,42 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
       while (this.ticks.length > 0) this.runJobs(this.ticks.splice(0));
       while (this.microtasks.length > 0) this.runJobs(this.microtasks.splice(0));
     }
-    if (this.rejectionChecks.length > 0) this.runJobs(this.rejectionChecks.splice(0));
+    if (this.rejectionChecks.length === 0) return;
+    for (const check of this.rejectionChecks.splice(0)) {
+      this.checkRunning();
+      check();
+    }
+    this.drain();
+  }
+
+  private checkRunning(): void {
+    if (this.refusal !== undefined) throw this.refusal;
+    this.host.checkRunning();
+  }
+
+  private attempt(job: Job): void {
+    try {
+      job();
+    } catch (error) {
+      if (this.handlersFor(error)?.onUncaught(error, 'uncaughtException') !== true) throw error;
+    }
+    this.context.leave();
+  }
+
+  /** No handler can excuse a wrong use of detcd, or go on after the process has ended. */
+  private handlersFor(error: unknown): ProcessHandlers | undefined {
+    const isFinal =
+      this.refusal !== undefined ||
+      this.host.hasEnded ||
+      isUsageError(error) ||
+      error instanceof ProgramError;
+    return isFinal ? undefined : this.handlers;
   }
 
   private runJobs(jobs: readonly Job[]): void {
     for (const job of jobs) {
-      if (this.refusal !== undefined) throw this.refusal;
-      this.host.checkRunning();
-      job();
-      this.context.leave();
+      this.checkRunning();
+      this.attempt(job);
     }
   }
 
@@ -138,8 +179,16 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
     this.microtasks.push(job);
   }
 
-  checkRejection(check: Job): void {
-    this.rejectionChecks.push(check);
+  checkRejection(check: Job, reason: unknown, promise: object): void {
+    this.rejectionChecks.push(() => {
+      try {
+        check();
+      } catch (error) {
+        const handlers = this.handlersFor(error);
+        if (!handlers?.onUnhandled(reason, promise) && !handlers?.onUncaught(error, 'unhandledRejection'))
+          throw error;
+      }
+    });
   }
 
   startTimer(delayMs: number, fire: Job): void {

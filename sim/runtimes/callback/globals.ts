@@ -17,8 +17,6 @@ export interface GlobalsHost extends TimerHost {
 
 function clocksOf({ host, startedNs }: GlobalsHost): ProcessGlobals['functions'] {
   const wallMs = (): number => Number(host.wallNs() / BigInt(nsPerMs));
-  const instant = () => new Temporal.Instant(host.wallNs());
-  const zoned = (zone = 'UTC') => instant().toZonedDateTimeISO(zone);
   return {
     Date: () => String(new Date(wallMs())),
     'Date.now': wallMs,
@@ -29,12 +27,6 @@ function clocksOf({ host, startedNs }: GlobalsHost): ProcessGlobals['functions']
       const elapsedNs = host.nowNs() - seconds * nsPerSecond - ns;
       return [Math.floor(elapsedNs / nsPerSecond), elapsedNs % nsPerSecond];
     },
-    'Temporal.Now.instant': instant,
-    'Temporal.Now.timeZoneId': () => 'UTC',
-    'Temporal.Now.zonedDateTimeISO': zoned,
-    'Temporal.Now.plainDateTimeISO': (zone?: string) => zoned(zone).toPlainDateTime(),
-    'Temporal.Now.plainDateISO': (zone?: string) => zoned(zone).toPlainDate(),
-    'Temporal.Now.plainTimeISO': (zone?: string) => zoned(zone).toPlainTime(),
   };
 }
 

@@ -12,7 +12,7 @@ export interface JobQueue {
   /** Returns a job that runs in the current async context. Default: the job itself. */
   readonly bindContext?: (job: () => void) => () => void;
   /** Calls `check` once no microtask is left. It throws if a rejection is still unhandled. */
-  readonly checkRejection: (check: () => void) => void;
+  readonly checkRejection: (check: () => void, reason: unknown, promise: object) => void;
 }
 
 type Reaction = (result: unknown) => void;
@@ -38,6 +38,11 @@ export function createPromise({ enqueue, bindContext = (job) => job, checkReject
     private result: unknown;
     private isHandled = false;
     private waiting: (() => void)[] | undefined;
+    private readonly promise: object;
+
+    constructor(promise: object) {
+      this.promise = promise;
+    }
 
     subscribe(onValue: Reaction, onError: Reaction): void {
       const job = bindContext(() => (this.status === 'fulfilled' ? onValue : onError)(this.result));
@@ -90,9 +95,13 @@ export function createPromise({ enqueue, bindContext = (job) => job, checkReject
         isObject(reason) && 'stack' in reason
           ? reason
           : new Error(`a promise was rejected with ${shown}, and nothing awaits or catches it`);
-      checkRejection(() => {
-        if (!this.isHandled) throw error;
-      });
+      checkRejection(
+        () => {
+          if (!this.isHandled) throw error;
+        },
+        reason,
+        this.promise,
+      );
     }
 
     private settle(status: 'fulfilled' | 'rejected', result: unknown): void {
@@ -157,7 +166,7 @@ export function createPromise({ enqueue, bindContext = (job) => job, checkReject
   }
 
   class Promise {
-    readonly #state = new State();
+    readonly #state = new State(this);
 
     static {
       stateOf = (value) => (#state in value ? value.#state : undefined);

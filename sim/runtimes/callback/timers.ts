@@ -55,8 +55,12 @@ class Timeout {
     const fire = (): void => {
       if (start !== this.#starts) return;
       this.#loop.context.leave();
-      this.#callback();
-      if (this.#isPeriodic) this.refresh();
+      try {
+        this.#callback();
+      } finally {
+        // A handler may take the error.
+        if (this.#isPeriodic) this.refresh();
+      }
     };
     this.#loop.startTimer(this.#delayMs, fire);
     return this;

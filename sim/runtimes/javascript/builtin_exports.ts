@@ -3,7 +3,7 @@
  * so an export of a later release of Node cannot reach the real computer.
  *
  * Before you add a name, read its source in Node. Look for clocks, randomness, files, promises, the thread
- * pool and state that outlives a process. `process` and `console` are listed with the globals.
+ * pool and state that outlives a process. `process` is listed with the globals (global_names.ts).
  */
 
 /**

@@ -9,6 +9,7 @@
 import { isBuiltin } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import type { BuildOptions, PluginBuild } from 'esbuild-wasm';
+import { globalsOfFetch } from '../javascript/global_names.ts';
 import { type BundleAttempt, scenarioOptions } from './bundler_scenario.ts';
 
 /** esbuild's namespace for the generated modules. */
@@ -29,7 +30,12 @@ export function packageAt(path: string): string | undefined {
 export function programOptions(file: string, attempt: BundleAttempt): BuildOptions {
   const { plugins = [], ...options } = scenarioOptions(file, 'program', attempt);
   const setup = (build: PluginBuild): void => linkImports(build, [...testRunners, ...attempt.unbundled]);
-  return { ...options, plugins: [{ name: programNamespace, setup }, ...plugins] };
+  const globals = Object.fromEntries(globalsOfFetch.map((name) => [name, `globalThis.${name}`]));
+  return {
+    ...options,
+    define: { ...options.define, ...globals },
+    plugins: [{ name: programNamespace, setup }, ...plugins],
+  };
 }
 
 function linkImports(build: PluginBuild, unbundled: readonly string[]): void {

@@ -24,7 +24,7 @@ export const hooksAndMocks: readonly string[] = [
   'mock',
 ];
 
-/** They hide the globals of these names from a program's modules (load/program_globals.ts). */
+/** They hide the globals of these names from a program's modules (callback/modules/global_object.ts). */
 const programParameters =
   '__detcdHost, globalThis = __detcdHost.createGlobal(), { global, process } = globalThis';
 

@@ -8,6 +8,7 @@
 import thread from 'node:process';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { hasFlag } from '../flags.ts';
+import { getReport } from '../javascript/process.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { nodeFlagsOf } from './launch/flags.ts';
 import { defineGlobal } from './globals.ts';
@@ -59,11 +60,6 @@ export function closeProcessRoutes({ api }: NodeProcess, loadAddOn: (filename: s
     if (harmlessBindings.includes(name)) return { ...(internalBinding(name) as object) };
     throw unavailableError(`process.binding('${name}')`, realProcess);
   };
-  // Libraries read the report's header to tell glibc from musl.
-  const getReport = () => ({
-    header: { platform: 'linux', arch: 'x64', glibcVersionRuntime: '2.36' },
-    sharedObjects: [],
-  });
   const report = { getReport, ...unavailable('process.report', ['writeReport'], realDisk) };
   const routes = {
     ...unavailable('process', ['_linkedBinding'], realProcess),

@@ -21,6 +21,7 @@ import thread from 'node:process';
 import timers from 'node:timers';
 import { inspect, types } from 'node:util';
 import { nsPerMs } from '../../../core/limits.ts';
+import { emitUncaught } from '../javascript/process.ts';
 import type { LogLevel } from '../../../core/ports.ts';
 import { framesOf, locate } from '../../run/world/location.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
@@ -323,10 +324,7 @@ export class NodeProcess {
         origin === 'unhandledRejection' && !Object.hasOwn(Object(error), 'stack') && !(error instanceof Error)
           ? Object.assign(asError(error), { code: 'ERR_UNHANDLED_REJECTION' })
           : error;
-      this.api.emit('uncaughtExceptionMonitor', shown, origin);
-      if (this.captureUncaught !== null) this.captureUncaught(shown);
-      else if (this.addedCaptures.some((capture) => capture(shown) === true)) return;
-      else if (!this.api.emit('uncaughtException', shown, origin)) this.fail(1, error, escape);
+      if (!emitUncaught(this.api, this, shown, origin)) this.fail(1, error, escape);
     } catch (handlerError) {
       // Node emits no 'exit' event after an error in the handler itself.
       this.api._exiting = true;

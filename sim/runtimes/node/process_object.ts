@@ -1,19 +1,28 @@
 /**
  * The `process` and `console` objects of a simulated process. Where Node's JavaScript checks the arguments of
  * a method, each process has its own instance of that code, over replacements for the native methods.
- *
- * Every process runs as the unprivileged user `node`, and reports constant figures for memory and CPU time.
  */
 import threadConsole, { Console } from 'node:console';
 import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
 import thread from 'node:process';
 import { Readable, Writable } from 'node:stream';
-import { formatWithOptions, parseEnv } from 'node:util';
-import type { LogLevel } from '../../../core/ports.ts';
+import { parseEnv } from 'node:util';
 import { valuesOf } from '../flags.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
-import { NoFinalization, StrongRef } from './strong_references.ts';
+import { createConsole } from '../javascript/console.ts';
+import {
+  describingMembers,
+  environmentOf,
+  execPath,
+  harmlessSignals,
+  outputOf,
+  rssBytes,
+  signalNameOf,
+  userId,
+  variablesOf,
+} from '../javascript/process.ts';
+import { NoFinalization, StrongRef } from '../javascript/strong_references.ts';
 import type { TaskCalls } from './tasks.ts';
 import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
@@ -43,21 +52,8 @@ const { validateBoolean, validateInteger } = requireInternal('internal/validator
   Callback
 >;
 
-const execPath = '/usr/bin/node';
-const userId = 1000;
 /** The users and groups that exist, besides `node`. */
 const otherUsers = ['root', 'nobody', 'nogroup'];
-const rssBytes = 2 ** 26;
-/** The signals that do not end a Node process that has no listener for them. */
-const harmlessSignals = new Set([
-  'SIGCHLD',
-  'SIGCONT',
-  'SIGPIPE',
-  'SIGURG',
-  'SIGUSR1',
-  'SIGWINCH',
-  'SIGXFSZ',
-]);
 const resourceNames: Readonly<Record<ActiveHandle['what'], string | undefined>> = {
   timer: undefined,
   socket: 'TCPSocketWrap',
@@ -74,11 +70,6 @@ const startHooks: ((process: NodeProcess) => void)[] = [];
 /** Calls `hook` for each program's process once its `process` object is complete, before its code runs. */
 export function onProcessStart(hook: (process: NodeProcess) => void): void {
   startHooks.push(hook);
-}
-
-/** Returns a signal's name, or undefined for 0. */
-export function signalNameOf(number: number): string | undefined {
-  return Object.entries(signals).find(([, each]) => each === number)?.[0];
 }
 
 /** Runs the listeners of a signal, or else takes its default action. The process must be the current one. */
@@ -100,47 +91,6 @@ function sendSignal(process: NodeProcess, pid: number, number: number): number {
   else handleSignal(process, number);
   if (process.isOver) throw new Exit();
   return 0;
-}
-
-function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
-  const write = (bytes: Buffer, _: string, then: () => void): void => {
-    process.print(level, bytes);
-    then();
-  };
-  // As in Node, the stream stays usable after it has been destroyed, for example by a failed pipeline.
-  function destroy(this: Writable, error: Error | null, then: (error: Error | null) => void): void {
-    then(error);
-    (this as Writable & { _undestroy(): void })._undestroy();
-  }
-  return Object.assign(new Writable({ write, destroy }), { fd, isTTY: false, _isStdio: true });
-}
-
-/** Like Node's, it converts values to strings, and accepts only plain properties. */
-function environmentOf(variables: Record<string, string>): NodeJS.ProcessEnv {
-  const set = (all: object, name: string | symbol, value: unknown): boolean => {
-    if (typeof name === 'symbol' || typeof value === 'symbol')
-      throw new TypeError('Cannot convert a Symbol value to a string');
-    return name === '' || Reflect.set(all, name, String(value));
-  };
-  const defineProperty = (all: object, name: string | symbol, descriptor: PropertyDescriptor): boolean => {
-    const {
-      get,
-      set: setter,
-      configurable,
-      enumerable,
-      writable,
-    } = descriptor as Readonly<Record<string, unknown>>;
-    if (configurable === true && enumerable === true && writable === true)
-      return set(all, name, descriptor.value);
-    const problem =
-      (get ?? setter) === undefined
-        ? 'only accepts a configurable, writable, and enumerable data descriptor'
-        : 'does not accept an accessor(getter/setter) descriptor';
-    throw Object.assign(new TypeError(`'process.env' ${problem}`), {
-      code: 'ERR_INVALID_OBJECT_DEFINE_PROPERTY',
-    });
-  };
-  return new Proxy<NodeJS.ProcessEnv>(variables, { set, defineProperty });
 }
 
 /** Defines a property whose value is created on first use. */
@@ -247,8 +197,6 @@ function addProcessState(process: NodeProcess, cwd: string): void {
     process: api,
     bindings: { process_methods: methods, credentials },
   });
-  for (const name of ['getuid', 'geteuid', 'getgid', 'getegid']) addMembers(api, { [name]: () => userId });
-  addMembers(api, { getgroups: () => [userId] });
 }
 
 /** Adds the clocks, the figures of resource usage, `kill` and `loadEnvFile`. */
@@ -278,8 +226,6 @@ function addMethods(process: NodeProcess, variables: Record<string, string>): vo
   addMembers(api, {
     hrtime: Object.assign(hrtime, { bigint: () => BigInt(process.nowNs) }),
     uptime: () => process.uptimeMs / 1000,
-    availableMemory: () => 2 ** 31,
-    constrainedMemory: () => 0,
     _kill: (pid: unknown, number: number) => sendSignal(process, Number(pid), number),
     getActiveResourcesInfo: () => [
       ...[...process.activeHandles].flatMap(({ what }) => resourceNames[what] ?? []),
@@ -310,11 +256,6 @@ function addWarnings(process: NodeProcess): void {
   Object.assign(api, { emitWarning });
 }
 
-/** Copies an object without calling its getters. */
-function copyOf(original: object): object {
-  return Object.defineProperties({}, Object.getOwnPropertyDescriptors(original));
-}
-
 /** Fills in the object that a program sees as `process`. `program` is the entry module's simulated path. */
 export function populateProcessApi(
   process: NodeProcess,
@@ -324,29 +265,20 @@ export function populateProcessApi(
   const { api, spec } = process;
   const { child } = spec;
   // A child has only the variables that its parent passes.
-  const variables = child === undefined ? { HOSTNAME: process.name, HOME: '/home', ...env } : { ...env };
-  const { version, config } = thread;
-  const [versions, release, features] = [thread.versions, thread.release, thread.features].map(copyOf);
+  const variables = child === undefined ? variablesOf(process.name, env) : { ...env };
   // Each process has its own prototype, which programs may change.
   const { process: constructor } = { process: class extends EventEmitter {} };
   Object.setPrototypeOf(api, constructor.prototype);
-  Object.assign(api, { version, versions, release, features, config, [Symbol.toStringTag]: 'process' });
   addMembers(api, {
     nextTick: Reflect.get(thread, 'nextTick') as unknown,
-    platform: 'linux',
-    arch: 'x64',
-    title: 'node',
+    ...describingMembers(),
     env: environmentOf(variables),
     argv: [execPath, ...(child?.isEval === true || launch?.source !== undefined ? [] : [program]), ...args],
-    argv0: 'node',
-    execPath,
     execArgv: [...(child?.execArgv ?? launch?.execArgv ?? [])],
     pid: spec.pid,
     ppid: child?.parentPid ?? 1,
-    debugPort: 9229,
-    domain: null,
-    stdout: outputOf(process, 1, 'info'),
-    stderr: outputOf(process, 2, 'error'),
+    stdout: outputOf(Writable, 1, (bytes) => process.print('info', bytes)),
+    stderr: outputOf(Writable, 2, (bytes) => process.print('error', bytes)),
     openStdin: () => (Reflect.get(api, 'stdin') as Readable).resume(),
     sourceMapsEnabled: false,
     setSourceMapsEnabled(isEnabled: unknown): void {
@@ -367,41 +299,20 @@ export function populateProcessApi(
   for (const hook of startHooks) hook(process);
 }
 
-/**
- * Converts a logged object to JSON, with bigints as strings. Returns undefined if `fields` is absent or has a
- * circular reference.
- */
-function jsonOf(fields: object | undefined): string | undefined {
-  try {
-    return JSON.stringify(fields, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value));
-  } catch {
-    return undefined;
-  }
-}
-
 /** Creates a process's `console`. Use it through `process.own`. */
 function consoleOf(process: NodeProcess): object {
   reach(process, 'Console', () => [Console]);
-  const line =
-    (level: LogLevel) =>
-    (...args: unknown[]): void => {
-      const fields = args.find((each): each is object => typeof each === 'object' && each !== null);
-      const text = formatWithOptions({ breakLength: Infinity }, ...args);
+  const [own, methods] = createConsole({
+    stdout: process.api.stdout as Writable,
+    stderr: process.api.stderr as Writable,
+    uptimeMs: () => process.uptimeMs,
+    log(level, text, fields, args) {
       for (const each of args) process.errors.onSeen(each);
       process.errors.onOutput(text);
-      process.system.send.log(level, text, jsonOf(fields));
-    };
-  const [log, begun] = [line('info'), new Map<string, number>()];
-  const time = (label = 'default'): void => void begun.set(label, process.uptimeMs);
-  const timeLog = (label = 'default'): void =>
-    log(`${label}: ${(process.uptimeMs - (begun.get(label) ?? 0)).toFixed(3)}ms`);
-  const [info, debug] = [line('info'), line('info')];
-  const levels = { log, info, debug, warn: line('warning'), error: line('error') };
-  const own = new Console(process.api.stdout as Writable, process.api.stderr);
-  const timeEnd = (label?: string): void => timeLog(label);
-  // In Node, these only reach an inspector.
-  const marks = { profile() {}, profileEnd() {}, timeStamp() {} };
-  return replaceMembers(own, { ...own, ...levels, ...marks, Console, time, timeLog, timeEnd }, threadConsole);
+      process.system.send.log(level, text, fields);
+    },
+  });
+  return replaceMembers(own, methods, threadConsole);
 }
 
 /** Makes `node:process` and `node:console` return each process's own objects. */

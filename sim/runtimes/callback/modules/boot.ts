@@ -1,14 +1,18 @@
 /** What the modules of one boot of a callback program are made from. */
 import thread from 'node:process';
 import { withoutGuard } from '../../../world/guard.ts';
+import type { BufferMemory } from '../../javascript/buffers.ts';
+import type { Place } from '../../javascript/dates.ts';
 import type { EventLoop } from '../event_loop.ts';
 
 /** The exports of a module. */
 export type Exports = Record<string, unknown>;
 
 /** One process of a callback program. */
-export interface Boot {
+export interface Boot extends Place {
   readonly loop: EventLoop;
+  readonly variables: Record<string, string>;
+  readonly memory: BufferMemory;
   /** Its `globalThis`. */
   readonly global: typeof globalThis;
   /** Returns one of Node's modules as its program sees it. */

@@ -3,45 +3,52 @@
  * export as pure, simulated or refused, and an export that it does not list is refused too. No module is the
  * thread's own object, so what a program stores in one ends with its process.
  */
+import { BufferMemory } from '../../javascript/buffers.ts';
 import { isConstant, listedExports } from '../../javascript/builtin_exports.ts';
 import type { Callable } from '../../javascript/patch.ts';
+import { variablesOf } from '../../javascript/process.ts';
 import type { EventLoop } from '../event_loop.ts';
 import { type Boot, defineLazy, type Exports, realModule } from './boot.ts';
+import { createGlobal } from './global_object.ts';
 import { instancesOf } from './node_instances.ts';
 import { refusal, refusingFunction, refusingValue } from './refusals.ts';
 import { simulated } from './simulated.ts';
+import { callOfTopLevel } from './top_level.ts';
 
 /** To load one of these changes the thread or prints a warning. They have no pure export that needs it. */
 const neverLoaded = /^(?:_|(?:domain|ffi|inspector|repl|sqlite|test|trace_events|wasi)(?:\/|$))/;
 
-/** Returns the result of a call that a boot may make although it is refused, or else undefined. */
-export type Exception = (
-  id: string,
-  name: string,
-  args: unknown[],
-) => { readonly result: unknown } | undefined;
-
 /** Creates each module on first use. */
 export class BootModules implements Boot {
   readonly loop: EventLoop;
-  private readonly findGlobal: () => object;
-  private readonly exception: Exception;
+  readonly variables: Record<string, string>;
   private readonly modules = new Map<string, Exports>();
   private instances: ((id: string) => Exports) | undefined;
+  private ownGlobal: object | undefined;
+  private ownMemory: BufferMemory | undefined;
 
-  constructor(loop: EventLoop, findGlobal: () => object, exception: Exception) {
-    [this.loop, this.findGlobal, this.exception] = [loop, findGlobal, exception];
+  constructor(loop: EventLoop) {
+    this.loop = loop;
+    this.variables = variablesOf(loop.host.name, loop.variables);
   }
 
   get global(): typeof globalThis {
-    return this.findGlobal() as typeof globalThis;
+    return (this.ownGlobal ??= createGlobal(this)) as typeof globalThis;
+  }
+
+  get memory(): BufferMemory {
+    return (this.ownMemory ??= new BufferMemory(this.loop.random.fork('memory').below(256)));
+  }
+
+  get wallMs(): number {
+    return this.loop.functions['Date.now']?.() as number;
   }
 
   instance(id: string): Exports {
     if (this.instances === undefined) {
       this.instances = instancesOf(this);
       const { initializeDebugEnv } = this.instances('internal/util/debuglog');
-      (initializeDebugEnv as Callable)(this.global.process.env['NODE_DEBUG']);
+      (initializeDebugEnv as Callable)(this.variables['NODE_DEBUG']);
     }
     return this.instances(id);
   }
@@ -62,7 +69,7 @@ export class BootModules implements Boot {
     const source = isInstance ? this.instance(id) : neverLoaded.test(id) ? {} : realModule(id);
     const own = isInstance ? source : (simulated[id]?.(this) ?? {});
     const onUse = (name: string, args: unknown[]): unknown => {
-      const allowed = this.exception(id, name, args);
+      const allowed = callOfTopLevel(id, name, args);
       if (allowed !== undefined) return allowed.result;
       throw refusal(this, id, name, classes.get(name.replace(/\..*/, '')));
     };

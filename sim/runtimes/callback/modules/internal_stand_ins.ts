@@ -7,6 +7,7 @@ import util from 'node:util';
 import { outsideProcess } from '../../../world/guard.ts';
 import { errnos, signals } from '../../javascript/linux_constants.ts';
 import { type Callable, type Replace, symbolOf } from '../../javascript/patch.ts';
+import { performanceOn, type PerformanceParts } from '../../javascript/performance.ts';
 import { compressInTurns, gzipAsOnUnix, type ZlibBinding } from '../../javascript/zlib.ts';
 import { asyncHelpersKey } from '../../standard_globals.ts';
 import { type Boot, defineLazy, type Exports, later, realModule } from './boot.ts';
@@ -35,12 +36,18 @@ export const sharedModules: StandIns = {
     ...symbols('kResistStopPropagation', 'kWeakHandler'),
     isEventTarget: (value: unknown) => value instanceof EventTarget,
     kEvents: symbolOf(new EventTarget(), 'kEvents'),
+    Event,
+    EventTarget,
+    initEventTarget: (target: object) => Object.assign(target, new EventTarget()),
+    defineEventHandler: noop,
   }),
   'internal/fs/glob': () => ({
     matchGlobPattern: (path: string, pattern: string, isWindows: boolean) =>
       (realModule(isWindows ? 'path/win32' : 'path/posix')['matchesGlob'] as Callable)(path, pattern),
   }),
+  'internal/histogram': () => ({ isHistogram: (value: unknown) => 'percentile' in Object(value) }),
   'internal/options': () => ({ getOptionValue: () => '' }),
+  'internal/perf/event_loop_delay': () => noop,
   'internal/process/permission': () => ({ isEnabled: () => false }),
   'internal/trace_events': () => ({ categoryEnabledChecker: () => () => false }),
   'internal/util/colors': () => ({ shouldColorize: () => false }),
@@ -121,9 +128,14 @@ function timerClassesOf(boot: Boot): object {
   return { Timeout, Immediate, insert: noop, TIMEOUT_MAX: 2 ** 31 - 1 };
 }
 
+const performanceOf = ({ loop, wallMs }: Boot): PerformanceParts =>
+  performanceOn(loop.functions['performance.now'] as () => number, wallMs);
+
 /** Returns the stand-ins for modules that belong to a boot. */
 export function modulesOf(boot: Boot): StandIns {
   return {
+    'internal/perf/utils': () => performanceOf(boot).utils,
+    'internal/perf/event_loop_utilization': () => performanceOf(boot),
     'internal/async_context_frame': () => contextFramesOf(boot),
     'internal/blob': () => ({
       isBlob: (value: unknown) => value instanceof Blob,
@@ -176,6 +188,7 @@ export function bindingsOf(boot: Boot): StandIns {
         throw error;
       },
     }),
+    performance: () => ({ ...performanceOf(boot).binding, constants: realModule('perf_hooks')['constants'] }),
     timers: () => ({ getLibuvNow: () => Math.floor(loop.host.nowNs() / 1e6) }),
     types: () => boot.builtin('util/types'),
     util: () => ({

@@ -20,9 +20,9 @@ import { sourceOf } from './node_source.ts';
 const stateless = /^internal\/(?:assert|constants|errors|fixed_queue|validators|webidl)$/;
 const evaluated = new RegExp(
   `^(?:${[
-    'assert|diagnostics_channel|events|path|punycode|util|zlib|timers/promises',
+    'assert|diagnostics_channel|events|path|perf_hooks|punycode|util|zlib|timers/promises',
     'readline(?:/promises)?|stream(?:/(?:consumers|promises|web))?',
-    'internal/(?:events|readline|streams|util/parse_args|webstreams)/[\\w-]+',
+    'internal/(?:events|perf|readline|streams|util/parse_args|webstreams)/[\\w-]+',
     'internal/util(?:/(?:debounce|debuglog|throttle|wrapped_function))?',
     'internal/(?:assert/utils|repl/history)',
   ].join('|')})$`,

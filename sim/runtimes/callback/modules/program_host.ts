@@ -1,12 +1,12 @@
 /** Connects the bundle of a scenario's programs (node/bundler_program.ts) to the boot whose turn it is. */
 import { UsageError } from '../../../base/usage_error.ts';
-import { asLaterEvaluation } from '../../../host/host_calls.ts';
-import { inputsOf, recordIn } from '../../../host/inputs.ts';
-import type { Callable } from '../../javascript/patch.ts';
-import { currentLoop, type EventLoop } from '../event_loop.ts';
-import { type Exports, realModule } from './boot.ts';
-import { BootModules, type Exception } from './boot_modules.ts';
+import { sealProcesses } from '../../../world/guard.ts';
+import { currentLoop } from '../event_loop.ts';
+import type { Boot } from './boot.ts';
+import { BootModules } from './boot_modules.ts';
 import { createRequire } from './require.ts';
+import { redirectGlobals } from './thread_globals.ts';
+import { whileLoading } from './top_level.ts';
 
 /** The argument of the bundle's function. */
 export interface ProgramHost {
@@ -21,34 +21,6 @@ export interface ProgramHost {
   /** Returns a stand-in for the exports that `load` returns, which calls it on first use. */
   readonly defer: (load: () => object) => object;
 }
-
-let isLoading = false;
-
-function whileLoading<Result>(evaluate: () => Result): Result {
-  const wasLoading = isLoading;
-  const world = currentLoop()?.host.world;
-  isLoading = true;
-  try {
-    return recordIn(world === undefined ? null : inputsOf(world), () => asLaterEvaluation(evaluate));
-  } finally {
-    isLoading = wasLoading;
-  }
-}
-
-/** A module's top level gets the results of the scenario's load (host/host_calls.ts). */
-const callOfTopLevel: Exception = (id, name, args) => {
-  if (!isLoading || (id !== 'fs' && id !== 'child_process')) return undefined;
-  const real = realModule(id);
-  // `realpathSync.native` has the same result.
-  const sync = /^(\w+Sync)(?:\.native)?$/.exec(name)?.[1];
-  if (sync !== undefined) return { result: (real[sync] as Callable)(...args) };
-  if (name !== 'close') return undefined;
-  // detect-libc, which many packages load, closes the file that it has read without waiting.
-  const [descriptor, callback] = args;
-  (real['closeSync'] as Callable)(descriptor);
-  if (typeof callback === 'function') setImmediate(callback as Callable, null);
-  return { result: undefined };
-};
 
 function defer(load: () => object): object {
   const exports = (): object => whileLoading(load);
@@ -66,22 +38,22 @@ function defer(load: () => object): object {
   );
 }
 
-/** Creates the host. `createGlobal` is called once for each boot, with the function that returns its modules. */
-export function createProgramHost(createGlobal: (builtin: (name: string) => Exports) => object): ProgramHost {
-  const boots = new WeakMap<EventLoop, BootModules>();
-  const currentBoot = (): BootModules => {
-    const loop = currentLoop();
-    if (loop === undefined)
-      throw new UsageError(
-        "a property or `inspect` has called a program's method that loads a module. Load the module when the program boots.",
-      );
-    return boots.getOrInsertComputed(loop, () => {
-      let global: object | undefined;
-      const findGlobal = (): object => (global ??= createGlobal((name) => boot.builtin(name)));
-      const boot = new BootModules(loop, findGlobal, callOfTopLevel);
-      return boot;
-    });
-  };
+function findBoot(): Boot | undefined {
+  const loop = currentLoop();
+  return loop && ((loop.boot ??= new BootModules(loop)) as Boot);
+}
+
+function currentBoot(): Boot {
+  const boot = findBoot();
+  if (boot !== undefined) return boot;
+  throw new UsageError(
+    "a property or `inspect` has called a program's method that loads a module. Load the module when the program boots.",
+  );
+}
+
+/** Creates the host, and gives every callback program of this thread its own globals, even without a bundle. */
+export function createProgramHost(): ProgramHost {
+  sealProcesses(() => redirectGlobals(findBoot));
   return {
     builtin: (name) => currentBoot().builtin(name),
     createGlobal: () => currentBoot().global,

@@ -21,6 +21,11 @@ export function refusal({ loop }: Boot, id: string, name: string, kind: ExportCl
   return loop.refuse(`${name} of node:${id}`, adviceFor(id, kind));
 }
 
+/** Like `refusal`, for a global or one of its members. */
+export function refusalOfGlobal({ loop }: Boot, name: string, kind: ExportClass | undefined): Error {
+  return loop.refuse(name, adviceFor(['fetch', 'WebSocket'].includes(name) ? 'http' : '', kind));
+}
+
 /** Returns a function or class that looks like `real`. It calls `onUse`, and so do its methods. */
 export function refusingFunction(
   name: string,

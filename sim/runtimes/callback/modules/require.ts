@@ -18,7 +18,7 @@ interface LoadedModule {
 }
 
 /** The globals that belong to a boot, and that a file gets as variables. */
-const ownGlobals = ['globalThis', 'global', 'process', 'console', 'crypto', 'performance'] as const;
+const ownGlobals = ['globalThis', 'global', 'process', 'WebSocket'] as const;
 const parameters = ['exports', 'require', 'module', '__filename', '__dirname'];
 const compiled = new Map<
   string,
@@ -30,7 +30,7 @@ const caches = new WeakMap<Boot, Record<string, LoadedModule>>();
 function compile(filename: string, text: string): ReturnType<typeof compileFunction> {
   const known = compiled.get(filename);
   if (known?.text === text) return known.wrap;
-  // The inner function lets the file declare its own `process` or `crypto`.
+  // The inner function lets the file declare its own `process` or `WebSocket`.
   const code = `return function (${parameters.join(', ')}) {${compileAsync(text.replace(/^#!/, '//'))}\n};`;
   const wrap = compileFunction(code, [...ownGlobals, helpersVariable, importVariable], { filename });
   compiled.set(filename, { text, wrap });

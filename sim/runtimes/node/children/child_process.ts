@@ -24,7 +24,8 @@ import {
   notSimulatedStub,
   unavailableError,
 } from '../process.ts';
-import { onProcessStart, signalNameOf } from '../process_object.ts';
+import { signalNameOf } from '../../javascript/process.ts';
+import { onProcessStart } from '../process_object.ts';
 import { ChildPipe } from './pipe.ts';
 import type { ChildEvent, Redirection, TaskCalls } from '../tasks.ts';
 

@@ -21,16 +21,16 @@ import {
   currentOrNone,
   awaitRealWork,
   locationOf,
+  type NodeProcess,
   replace,
   markActivity,
   replaceMembers,
 } from '../process.ts';
 import { overrideBuiltin } from '../builtins.ts';
-import { installBuffers } from './buffers.ts';
 import { currentLocale, installDates, installLocale, installTemporal } from './dates.ts';
 import { installPerformance } from './performance.ts';
 import { installUtil } from './util.ts';
-import { installWeakReferences, withoutGc } from './weak_references.ts';
+import { installWeakReferences } from './weak_references.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { fillRandom, randomFraction, randomUuid } from '../../standard_globals.ts';
 import { msg } from '../../../base/message.ts';
@@ -40,6 +40,8 @@ import {
   seedCryptoFunctions,
   seedWebCrypto,
 } from '../../javascript/crypto.ts';
+import { BufferMemory, installBuffers } from '../../javascript/buffers.ts';
+import { withoutGc } from '../../javascript/strong_references.ts';
 import { heapFunctions, osFunctions } from '../../javascript/machine.ts';
 import { toCanonicalForm } from '../../javascript/serialization.ts';
 import { compressInTurns, gzipAsOnUnix, type ZlibBinding } from '../../javascript/zlib.ts';
@@ -48,6 +50,9 @@ const fraction = (): number => {
   const random = currentOrNone()?.random;
   return random === undefined ? 0.5 : randomFraction(random);
 };
+
+const memoryOf = ({ zeroesBuffers, random }: NodeProcess): BufferMemory =>
+  new BufferMemory(zeroesBuffers ? 0 : random.fork('memory').below(256));
 
 const callCountOf = () => ({ count: 0 });
 
@@ -277,7 +282,7 @@ export function installDeterministicApis(): void {
   installRandom();
   installThreadPool();
   installContexts();
-  installBuffers();
+  installBuffers(replace, () => currentOrNone()?.own(memoryOf));
   installPerformance();
   installUtil();
   installMachine();

@@ -1,9 +1,9 @@
 /**
  * `performance` and `node:perf_hooks`. Each process gets its own instance of Node's modules, on its machine's
- * clock, so marks, measures and observers work as in Node. No virtual time passes while code runs, so the
- * event loop always appears idle. Observers get no entries from Node itself, such as those of GC or HTTP.
+ * clock (javascript/performance.ts).
  */
 import perfHooks from 'node:perf_hooks';
+import { performanceOn } from '../../javascript/performance.ts';
 import { builtinOf, defineBuiltin } from '../builtins.ts';
 import { defineGlobal } from '../globals.ts';
 import { instantiateBuiltin, internalBinding } from '../internals.ts';
@@ -19,20 +19,14 @@ import {
 } from '../process.ts';
 import { shapeLike } from '../shapes.ts';
 
-const binding = internalBinding('performance') as Record<'observerCounts' | 'milestones', { length: number }>;
+const binding = internalBinding('performance') as object;
 const noop = (): void => undefined;
 
 const histograms = Object.getPrototypeOf(perfHooks.createHistogram()) as object;
 
 function createPerfHooks(process: NodeProcess): object {
   reach(process, 'histograms', () => [histograms]);
-  const now = (): number => process.uptimeMs;
-  const originMs = process.wallMs - Math.floor(now());
-  const eventLoopUtilization = (later = { idle: 0 }, earlier?: { idle: number }) => ({
-    idle: earlier === undefined ? now() - later.idle : later.idle - earlier.idle,
-    active: 0,
-    utilization: 0,
-  });
+  const { utils, eventLoopUtilization, binding: own } = performanceOn(() => process.uptimeMs, process.wallMs);
   const monitorEventLoopDelay = ({ resolution = 10 } = {}): object => {
     // Node's samples include the interval between them.
     const histogram = perfHooks.createHistogram();
@@ -46,12 +40,7 @@ function createPerfHooks(process: NodeProcess): object {
   };
   const instances = new Map<string, { exports: object }>(
     Object.entries({
-      'internal/perf/utils': {
-        now,
-        getMilestoneTimestamp: () => 0,
-        getTimeOriginTimestamp: () => originMs,
-        refreshTimeOrigin: noop,
-      },
+      'internal/perf/utils': utils,
       'internal/perf/event_loop_utilization': replaceMembers(
         {},
         { eventLoopUtilization },
@@ -63,16 +52,7 @@ function createPerfHooks(process: NodeProcess): object {
       ) as object,
     }).map(([id, exports]) => [id, { exports }]),
   );
-  const performance = {
-    ...binding,
-    now,
-    observerCounts: new Uint32Array(binding.observerCounts.length),
-    milestones: new Float64Array(binding.milestones.length),
-    loopIdleTime: now,
-    uvMetricsInfo: () => [0, 0, 0],
-    setupObservers: noop,
-    updateGarbageCollectionTracking: noop,
-  };
+  const performance = { ...binding, ...own };
   const modules = (id: string): object | undefined => {
     if (id === 'timers') return builtinOf(process, id);
     if (id !== 'perf_hooks' && !id.startsWith('internal/perf/')) return undefined;

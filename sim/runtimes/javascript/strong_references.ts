@@ -23,3 +23,9 @@ export class NoFinalization {
     return true;
   }
 }
+
+/** The replacements, by the name of their global variable. */
+export const withoutGc = { WeakRef: StrongRef, FinalizationRegistry: NoFinalization };
+
+for (const [name, { prototype }] of Object.entries(withoutGc))
+  Object.defineProperty(prototype, Symbol.toStringTag, { value: name, configurable: true });

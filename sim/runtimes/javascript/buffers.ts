@@ -5,24 +5,23 @@
  */
 import { types } from 'node:util';
 import { markAsUntransferable } from 'node:worker_threads';
-import { requireInternal } from '../internals.ts';
-import { type Callback, currentOrNone, type NodeProcess, replace } from '../process.ts';
+import type { Callable, Replace } from './patch.ts';
 
-const { FastBuffer } = requireInternal('internal/buffer') as {
-  readonly FastBuffer: new (memory: ArrayBuffer, offset: number, length: number) => Buffer;
-};
 const { poolSize } = Buffer;
 const alloc = Buffer.alloc.bind(Buffer);
+const viewOf = Buffer.from.bind(Buffer);
 /** Larger allocations get fresh pages from the kernel, which are zero (M_MMAP_THRESHOLD in mallopt(3)). */
 const reusedBytesMax = 128 * 1024;
 
-class Memory {
+/** The pool of one process. */
+export class BufferMemory {
   private readonly garbage: number;
   private pool = new ArrayBuffer(0);
   private offset = 0;
 
-  constructor(process: NodeProcess) {
-    this.garbage = process.zeroesBuffers ? 0 : process.random.fork('memory').below(256);
+  /** `garbage` is the byte that uninitialized memory holds. */
+  constructor(garbage: number) {
+    this.garbage = garbage;
   }
 
   allocate(size: number): Buffer {
@@ -36,30 +35,28 @@ class Memory {
       [this.pool, this.offset] = [new Uint8Array(poolSize).fill(this.garbage).buffer, 0];
       markAsUntransferable(this.pool);
     }
-    const buffer = new FastBuffer(this.pool, this.offset, size);
+    const buffer = viewOf(this.pool, this.offset, size);
     this.offset += (size + 7) & ~7;
     return buffer;
   }
 }
 
-const memoryOf = (process: NodeProcess): Memory => new Memory(process);
-
 /** Replaces the functions of `Buffer` that use the pool or leave memory uninitialized. */
-export function installBuffers(): void {
+export function installBuffers(replace: Replace, currentMemory: () => BufferMemory | undefined): void {
   for (const name of ['allocUnsafe', 'allocUnsafeSlow'])
     replace(Buffer, name, (real) => (size: number, alignment: unknown) => {
-      const memory = currentOrNone()?.own(memoryOf);
+      const memory = currentMemory();
       if (memory === undefined) return real(size, alignment);
       if (alignment === undefined && name === 'allocUnsafe') return memory.allocatePooled(size);
       // Node checks this argument. An offset of 0 suits every alignment.
       if (alignment !== undefined) real(size, alignment);
       return memory.allocate(size);
     });
-  const movingToOwnPool = (real: Callback) => (value: unknown, second: unknown, third: unknown) => {
-    const [buffer, process] = [real(value, second, third) as Buffer, currentOrNone()];
+  const movingToOwnPool = (real: Callable) => (value: unknown, second: unknown, third: unknown) => {
+    const [buffer, memory] = [real(value, second, third) as Buffer, currentMemory()];
     const isView = typeof value !== 'string' && types.isAnyArrayBuffer(value);
-    if (process === null || isView || buffer.length >= poolSize / 2) return buffer;
-    const copy = process.own(memoryOf).allocatePooled(buffer.length);
+    if (memory === undefined || isView || buffer.length >= poolSize / 2) return buffer;
+    const copy = memory.allocatePooled(buffer.length);
     copy.set(buffer);
     return copy;
   };
