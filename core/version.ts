@@ -2,7 +2,7 @@
  * The detcd version. A seed reproduces a run only on the same version. A test checks that it matches
  * package.json.
  */
-export const version = '0.2.0';
+export const version = '0.3.0';
 
 /**
  * The etcd version whose client API detcd implements. Status, /version and /metrics report it to clients.
