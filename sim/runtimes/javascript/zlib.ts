@@ -71,15 +71,14 @@ export function compressInTurns(
   later: (job: () => unknown) => void,
 ): void {
   const done = Symbol('done');
-  interface Handle {
+  interface Writer extends Handle {
     [done]: Callable;
-    writeSync: Callable;
   }
   replace(
     handles,
     'init',
     (init) =>
-      function (this: Handle, ...args: unknown[]) {
+      function (this: Writer, ...args: unknown[]) {
         this[done] = args.find((each) => typeof each === 'function') as Callable;
         return init.apply(this, args);
       },
@@ -88,7 +87,7 @@ export function compressInTurns(
     handles,
     'write',
     () =>
-      function (this: Handle, ...args: unknown[]) {
+      function (this: Writer, ...args: unknown[]) {
         this.writeSync(...args);
         later(() => this[done]());
       },

@@ -22,7 +22,7 @@ export interface Boot extends Place {
 }
 
 /** Taken early, because a program's turn may replace it. */
-const { getBuiltinModule } = thread;
+const getBuiltinModule = thread.getBuiltinModule.bind(thread);
 const realModules = new Map<string, Exports>();
 
 /** Returns the thread's own instance of one of Node's modules. `id` has no `node:` prefix. */

@@ -46,7 +46,7 @@ function hostOf(boot: Boot): CryptoHost {
   };
 }
 
-/** Libraries hash many small values, for which the round trip to the helper thread costs 20 times as much. */
+/** Libraries hash many small values, for which the round trip to the helper thread costs ten times as much. */
 function digestAtOnce(algorithm: unknown, data: unknown): ArrayBuffer | undefined {
   const name: unknown = typeof algorithm === 'string' ? algorithm : Reflect.get(Object(algorithm), 'name');
   const isPlain = data instanceof Uint8Array && data.buffer instanceof ArrayBuffer && !data.buffer.resizable;

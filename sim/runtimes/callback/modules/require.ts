@@ -63,7 +63,7 @@ function evaluate(boot: Boot, filename: string, module: LoadedModule): void {
     wrap = withoutGuard(() => compile(filename, text));
   } catch (error) {
     if (!/^\s*(?:import|export)\b/m.test(text) && !filename.endsWith('ts')) throw error;
-    throw loop.refuse(`require() of ${filename}, which is not CommonJS`, 'Load it with an import statement.');
+    throw loop.refuse(`require() of the ES module ${filename}`, 'Load it with an import statement.');
   }
   const require = createRequire(boot, filename);
   const importModule = (name: unknown) =>
