@@ -20,14 +20,8 @@ import { importsFor } from '../data_directory/import_directory.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { CommandPaths } from '../../sim/report/command_lines.ts';
-import {
-  type DeclaredTest,
-  enabledTests,
-  namesTestFile,
-  parseTestPath,
-  selectTest,
-  testsIn,
-} from '../../sim/load/test_file.ts';
+import { enabledTests, namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
+import type { DeclaredTest } from '../../sim/load/test_collection.ts';
 import { printError } from '../../core/host/printing.ts';
 import { recordedRequest, recordedScenario } from '../../sim/load/recorded_run.ts';
 import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';

@@ -6,7 +6,7 @@
  */
 import * as z from 'zod';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
-import { type LoadedScenario, ScenarioLoader } from '../load/loader.ts';
+import { ScenarioLoader } from '../load/loader.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
@@ -36,7 +36,7 @@ import { changesBetween, isOfBuiltIn, recordedRequest } from '../load/recorded_r
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
 import { loadingRunner } from '../testing/runners.ts';
-import { callerOf } from '../load/user_code.ts';
+import { asLibraryCall, type LibraryCall } from '../load/library_calls.ts';
 import { divergenceOf } from '../explain/explain.ts';
 import { explained, explainedShrunk } from '../report/explained_run.ts';
 import { formatMarkdown, formatText } from '../report/failure_document.ts';
@@ -198,12 +198,14 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
   scenario: ScenarioInput<Of, Primary, Input>,
   options: RunOptions = {},
 ): Run {
-  const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
-  const seeded = { scenario: load(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
-  const { request: printing, file: finished } = runSeed(withOutput(seeded));
-  const request = { ...printing, console: undefined };
-  const { file } = examineRun(request, finished, { isRepeated: false });
-  return resultOf(withVacuityCheck(file), request, {});
+  return asLibraryCall(run, scenario, (call) => {
+    const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
+    const seeded = { scenario: loader.loadArgument(scenario, call), ...overrides, seed: String(seed) };
+    const { request: printing, file: finished } = runSeed(withOutput(seeded));
+    const request = { ...printing, console: undefined };
+    const { file } = examineRun(request, finished, { isRepeated: false });
+    return resultOf(withVacuityCheck(file), request, {});
+  });
 }
 
 /**
@@ -218,13 +220,15 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
  * console.log(differences.join('\n'));
  */
 export function replay(recorded: Run | string, scenario?: ScenarioInput): ReplayedRun {
-  const { file, request } = recordingOf(recorded, scenario, callerOf(replay).file);
-  const replayed = asRecorded(file, runScenario(withOutput(request)));
-  const differences =
-    replayed.info.digest === file.info.digest ? [] : redactedDifference(request.scenario, file, replayed);
-  const changed = differences.length === 0 ? [] : changesBetween(file.info, replayed.info);
-  if (changed.length > 0) differences.push(`changed since the recording: ${describeNames(changed)}`);
-  return resultOf(replayed, request, { differences });
+  return asLibraryCall(replay, scenario, (call) => {
+    const { file, request } = recordingOf(recorded, scenario, call);
+    const replayed = asRecorded(file, runScenario(withOutput(request)));
+    const differences =
+      replayed.info.digest === file.info.digest ? [] : redactedDifference(request.scenario, file, replayed);
+    const changed = differences.length === 0 ? [] : changesBetween(file.info, replayed.info);
+    if (changed.length > 0) differences.push(`changed since the recording: ${describeNames(changed)}`);
+    return resultOf(replayed, request, { differences });
+  });
 }
 
 /**
@@ -239,15 +243,17 @@ export function replay(recorded: Run | string, scenario?: ScenarioInput): Replay
  * if (!result.passed) console.log(shrink(result, { attempts: 100 }).steps.join('\n'));
  */
 export function shrink(failed: Run | string, options: ShrinkOptions = {}): ShrunkRun {
-  const { attempts, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
-  const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
-  const shrunk = shrinkRequest(request, { attempts });
-  const { file, after, exhausted } = shrunk;
-  const more = {
-    steps: redactorOf(request.scenario, file)(describeShrunkRun(file, after, faultsOf(request.scenario))),
-    exhausted,
-  };
-  return resultOf(file, request, more, () => explainedShrunk(request, shrunk));
+  return asLibraryCall(shrink, options.scenario, (call) => {
+    const { attempts, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
+    const { request } = recordingOf(failed, scenario, call);
+    const shrunk = shrinkRequest(request, { attempts });
+    const { file, after, exhausted } = shrunk;
+    const more = {
+      steps: redactorOf(request.scenario, file)(describeShrunkRun(file, after, faultsOf(request.scenario))),
+      exhausted,
+    };
+    return resultOf(file, request, more, () => explainedShrunk(request, shrunk));
+  });
 }
 
 /**
@@ -260,10 +266,6 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
  * simTest('etcd survives random faults', { machines: { etcd: etcd() }, seeds: 20 });
  */
 export const simTest: SimTest = simTestOf(loader, loadingRunner.name, loadingRunner.declare);
-
-function load(scenario: unknown, caller: string): LoadedScenario {
-  return typeof scenario === 'string' ? loader.load(scenario) : loader.loadObject(scenario, caller);
-}
 
 interface Recording {
   readonly file: RunFile;
@@ -333,12 +335,16 @@ function resultOf<More extends object>(
   return result;
 }
 
-function recordingOf(recorded: Run | string, scenario: ScenarioInput | undefined, caller: string): Recording {
+function recordingOf(
+  recorded: Run | string,
+  scenario: ScenarioInput | undefined,
+  call: LibraryCall,
+): Recording {
   if (typeof recorded !== 'string') {
     const known = recordings.get(recorded);
     if (known === undefined) throw new UsageError('expected a result of run(), or the path of a trace.');
     if (scenario === undefined) return known;
-    return { ...known, request: { ...known.request, scenario: load(scenario, caller) } };
+    return { ...known, request: { ...known.request, scenario: loader.loadArgument(scenario, call) } };
   }
   const file = readRunFile(recorded);
   if (file.info.options.imported !== undefined)
@@ -349,7 +355,10 @@ function recordingOf(recorded: Run | string, scenario: ScenarioInput | undefined
     );
   return {
     file,
-    request: { scenario: load(scenario ?? file.info.scenario, caller), ...recordedRequest(file.info) },
+    request: {
+      scenario: loader.loadArgument(scenario ?? file.info.scenario, call),
+      ...recordedRequest(file.info),
+    },
   };
 }
 

@@ -2,10 +2,10 @@
 import * as z from 'zod';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { checkInput } from '../base/input.ts';
+import { asLibraryCall, type LibraryCall } from '../load/library_calls.ts';
 import { ScenarioLoader } from '../load/loader.ts';
 import type { RunOverrides } from '../load/run_overrides.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
-import { callerOf } from '../load/user_code.ts';
 import { OrderedScheduler } from '../pool/ordered_scheduler.ts';
 import { search as searchSubjects } from '../pool/search.ts';
 import { SeedOutput } from '../pool/seed_console.ts';
@@ -89,16 +89,24 @@ const searchOptionsSchema = z.strictObject(shape);
  * const { verdict, failures } = await search('./lock.ts', { seeds: 50 });
  * console.log(verdict.outcome, failures[0]?.seed);
  */
-export async function search<
+export function search<
   Of extends Machines = DefaultMachines,
   Primary extends string = string,
   Input = unknown,
 >(scenario: string | Scenario<Of, Primary, Input>, options: SearchOptions = {}): Promise<SearchResult> {
+  return asLibraryCall(search, scenario, async (call) => searchFor(call, scenario, options));
+}
+
+async function searchFor(
+  call: LibraryCall,
+  scenario: unknown,
+  options: SearchOptions,
+): Promise<SearchResult> {
   checkInput(searchOptionsSchema, options, 'search() options');
   const { seeds, timeMs, from, singleFaults, goals, jobs, ...overrides } = options;
   const settings = { ...overrides, bugs: overrides.bugs ?? [] };
   const isNamed = typeof scenario === 'string';
-  const loaded = isNamed ? loader.load(scenario) : loader.loadObject(scenario, callerOf(search).file);
+  const loaded = loader.loadArgument(scenario, call);
   prepareScenario(loaded, settings);
   const subject = isNamed
     ? subjectOf(loaded, scenario, settings)

@@ -9,13 +9,14 @@
  *     an object in a `simTest`      the same instance   the test's modules (test_modules.ts)
  *     an object passed to `run`     the same instance   nothing
  *
- * A `simTest` with the `file` option is loaded like that file.
+ * A `simTest` with the `file` option is loaded like that file. Whatever the input, each boot of a callback
+ * program gets new modules: from the scenario's file, or else from the caller's (caller_programs.ts).
  *
  * A scenario is identified by its origin, never by its name. A user's scenario may have the name of a
  * built-in one.
  */
 import { existsSync, realpathSync, statSync } from 'node:fs';
-import { basename, extname } from 'node:path';
+import { basename, extname, resolve } from 'node:path';
 import thread from 'node:process';
 import { UsageError } from '../base/usage_error.ts';
 import { directoryOfPattern, formatGoAddress, parseGoAddress } from '../runtimes/go/address.ts';
@@ -29,10 +30,13 @@ import type { Fingerprint } from '../trace/fingerprint.ts';
 import { goPackageTests } from '../workloads/tests/workload.ts';
 import { slugOf } from '../report/format.ts';
 import { baselineCacheOf, createBaselineCache } from './baseline_cache.ts';
+import { programsOfBundle, programsOfCaller } from './caller_programs.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { findProgramsFile, findScenarioFile } from './file_option.ts';
 import { codeOfFile, TestedCode } from './fingerprint.ts';
 import { splitParameters } from './parameters.ts';
+import type { LibraryCall } from './library_calls.ts';
+import { type Programs, type ProgramSource, sharedPrograms } from './program_bundle.ts';
 import { fromSameSources, readSources } from './sources.ts';
 import type { TestModules } from './test_modules.ts';
 import {
@@ -48,7 +52,6 @@ import {
   evaluateBundledFile,
   evaluateFile,
   loadPrograms,
-  type ProgramBundle,
   scenarioExtensions,
   type ScenarioFile,
 } from './scenario_file.ts';
@@ -93,8 +96,8 @@ export interface ScenarioReference {
 
 interface BundledFile {
   readonly bundle: string;
-  /** The path of `ScenarioFile.programs`. */
-  readonly programBundle?: string | undefined;
+  /** Where the first thread boots its callback programs from. */
+  readonly programs: ProgramSource;
   /** The results of the real calls that the first thread's load has made. */
   readonly calls: RecordedCalls;
   /** The fingerprint that the first thread took when it loaded the scenario. */
@@ -193,9 +196,17 @@ export class ScenarioLoader {
     });
   }
 
+  /** Loads what a function of the library has been given: an address, or a scenario as an object. */
+  loadArgument(given: unknown, call: LibraryCall): LoadedScenario {
+    if (typeof given === 'string') return this.load(given);
+    const scenario = this.loadObject(given, call.file);
+    if (isBuiltIn(given)) return scenario;
+    return loaded(scenario, { ...scenario.origin, ...programsOfCaller(call, scenario).origin });
+  }
+
   /**
    * Loads a scenario that `file` has passed as an object. `test` is its `simTest`, if any, with the address
-   * `FILE#NAME`, and the programs that it names.
+   * `FILE#NAME`, and its callback programs.
    */
   loadObject(
     given: unknown,
@@ -203,7 +214,7 @@ export class ScenarioLoader {
     test?: {
       readonly address: string;
       readonly modules: TestModules;
-      readonly programs?: ProgramBundle | undefined;
+      readonly programs?: Programs | undefined;
     },
   ): LoadedScenario {
     const scenario = completeScenario(given, file);
@@ -215,19 +226,18 @@ export class ScenarioLoader {
     const reference = (): ScenarioReference => {
       if (test === undefined)
         throw new UsageError(`${file}: another thread cannot load a scenario that was passed as an object.`);
-      const { address, modules } = test;
+      const { address, modules, programs: { source: programs } = sharedPrograms() } = test;
       const { fingerprint } = code;
       return (known ??= {
         address,
-        file: { bundle: modules.bundle(), calls, fingerprint, isInRunner: true },
+        file: { bundle: modules.bundle(), programs, calls, fingerprint, isInRunner: true },
       });
     };
     return loaded(this.extended(scenario), {
       source: { file: basename(file) },
       address: test?.address ?? file,
       baselines: baselineCacheOf(given as object),
-      reloadMachines: test?.programs?.reloadMachines,
-      probeMachines: test?.programs?.probeMachines,
+      ...test?.programs?.origin,
       reference,
       code,
     });
@@ -241,7 +251,7 @@ export class ScenarioLoader {
       ? this.fromTestFile(address, file)
       : this.fromFile(
           address,
-          evaluateBundledFile(address, file.bundle, file.programBundle),
+          evaluateBundledFile(address, file.bundle, file.programs.bundle),
           file.fingerprint,
         );
     return withVariables(scenario, variables);
@@ -289,7 +299,7 @@ export class ScenarioLoader {
 
   private fromFile(
     address: string,
-    { scenario, sources, reload, programs, probeMachines, bundle, parameters }: ScenarioFile,
+    { scenario, sources, reload, programs, bundle, parameters }: ScenarioFile,
     entries?: Fingerprint,
   ): LoadedScenario {
     const { file, query } = splitParameters(address);
@@ -310,13 +320,12 @@ export class ScenarioLoader {
       parameters,
       hasOwnSeedPrefix: Boolean(seedPrefix),
       reload: () => prepare(reload()),
-      reloadMachines: programs?.reloadMachines,
-      probeMachines,
+      ...programs.origin,
       reference: () => ({
         address,
         file: {
           bundle: bundle(),
-          programBundle: programs?.path,
+          programs: programs.source,
           calls: recordedCalls(),
           fingerprint: code.fingerprint,
         },
@@ -336,6 +345,7 @@ export class ScenarioLoader {
       sources = [],
       fingerprint,
       isInRunner,
+      programs: known,
     }: Partial<BundledFile & Pick<TestModules, 'sources'>> & Pick<BundledFile, 'bundle'>,
   ): LoadedScenario {
     const tests = testsIn(address, bundle);
@@ -348,11 +358,18 @@ export class ScenarioLoader {
     const path = typeof named === 'string' ? findScenarioFile(named, testPath) : testPath;
     const file = typeof named === 'string' ? evaluateFile(path) : undefined;
     const programsFile = test.options['programs'];
+    const scenario = file?.scenario ?? completeScenario(test.scenario, testPath);
+    const target = `${resolve(testPath)}#${test.fullName}`;
+    const ownPrograms = (): Programs => {
+      if (known === undefined) return programsOfCaller(target, scenario, sources);
+      return known.bundle === undefined
+        ? sharedPrograms(known.problem)
+        : programsOfBundle(target, known.bundle);
+    };
     const programs =
       typeof programsFile === 'string'
         ? loadPrograms(findProgramsFile(programsFile, testPath))
-        : file?.programs;
-    const scenario = file?.scenario ?? completeScenario(test.scenario, testPath);
+        : (file?.programs ?? ownPrograms());
     const code = codeOfFile(path, { sources: file?.sources ?? sources, scenario, entries: fingerprint });
     // The tests of a file usually share a default name, but a swarm tells its scenarios apart by name.
     const slug = slugOf(test.fullName);
@@ -370,9 +387,11 @@ export class ScenarioLoader {
       source: { file: basename(path) },
       address,
       ...(file && { reload: () => prepare(file.reload()) }),
-      reloadMachines: programs?.reloadMachines,
-      probeMachines: programs?.probeMachines ?? file?.probeMachines,
-      reference: () => ({ address, file: { bundle, calls: recordedCalls(), fingerprint: code.fingerprint } }),
+      ...programs.origin,
+      reference: () => ({
+        address,
+        file: { bundle, programs: programs.source, calls: recordedCalls(), fingerprint: code.fingerprint },
+      }),
       code,
     });
   }

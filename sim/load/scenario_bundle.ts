@@ -4,19 +4,19 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { findSourceMap } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { UsageError } from '../base/input.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
-import { contentHash } from '../host/disk_cache.ts';
+import { contentHash, scratchFolder } from '../host/disk_cache.ts';
 import { asDetcd } from '../host/host_calls.ts';
 import { ignoringErrors, isRunning } from '../files/leftovers.ts';
 
@@ -30,7 +30,7 @@ let folder: string | undefined;
 export function writeBundle(
   path: string,
   absolute: string,
-  target: 'node' | 'program' | 'test' = 'node',
+  target: 'node' | 'program' | 'test' | 'caller' = 'node',
 ): string {
   const result = asDetcd(() => bundle({ file: absolute, target }));
   if ('code' in result) return asDetcd(() => writeBundleFile(result.code));
@@ -45,9 +45,12 @@ export function writeBundleFile(code: string): string {
   return out;
 }
 
+/** Returns the code of a bundle. */
+export const readBundle = (path: string): string => readFileSync(path, 'utf8');
+
 function createFolder(): string {
   removeAbandonedFolders();
-  const created = mkdtempSync(join(tmpdir(), `detcd-scenario-${process.pid}-`));
+  const created = mkdtempSync(join(scratchFolder(), `detcd-scenario-${process.pid}-`));
   process.once('exit', () => rmSync(created, { recursive: true, force: true }));
   // The scenario must share this process's detcd, so the package is linked instead of bundled.
   mkdirSync(join(created, 'node_modules'));
@@ -57,9 +60,9 @@ function createFolder(): string {
 
 /** A process that a signal ends cannot delete its folder, and test runners end their workers that way. */
 function removeAbandonedFolders(): void {
-  for (const name of ignoringErrors(() => readdirSync(tmpdir())) ?? []) {
+  for (const name of ignoringErrors(() => readdirSync(scratchFolder())) ?? []) {
     const pid = /^detcd-scenario-([1-9]\d*)-/.exec(name)?.[1];
-    const path = join(tmpdir(), name);
+    const path = join(scratchFolder(), name);
     // The age protects a process in another container, which shares the directory but not the process ids.
     ignoringErrors(() => {
       if (pid !== undefined && !isRunning(Number(pid)) && Date.now() - statSync(path).mtimeMs > abandonedMs)

@@ -1,26 +1,29 @@
 /**
  * Evaluates a user's scenario file. The file is compiled if necessary, imported and validated. Further
- * instances of its scenario, with fresh module state, come from a bundle. Callback programs that use `async`
- * or packages boot from a second one (program_modules.ts).
+ * instances of its scenario, with fresh module state, come from a bundle. Its callback programs boot from a
+ * second one (program_bundle.ts).
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { extname, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import { plainFunction, UsageError } from '../base/input.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario/scenario.ts';
-import { withoutCombinations } from '../run/scenario/deployment.ts';
-import { programOf } from '../runtimes/callback/callback.ts';
 import { asLaterEvaluation, asLoad } from '../host/host_calls.ts';
 import { findChanged, type HostInput } from '../host/inputs.ts';
 import { decodeText } from '../host/text_file.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from '../files/errors.ts';
 import { applyParameters, parametersOf, splitParameters } from './parameters.ts';
-import { writeProbedBundle } from './probed_bundle.ts';
-import { needsProgramBundle, programHost } from './program_modules.ts';
-import { useSourceMaps, writeBundle } from './scenario_bundle.ts';
+import {
+  hasCallbackPrograms,
+  importBundle,
+  type Programs,
+  programsFrom,
+  sharedPrograms,
+} from './program_bundle.ts';
+import { programHost } from './program_modules.ts';
+import { readBundle, useSourceMaps, writeBundle } from './scenario_bundle.ts';
 import { checkSharedVariables } from './shared_variables.ts';
 import { fromSameSources, readSources } from './sources.ts';
 import { findLine, isMisuse, withUserLine } from './user_code.ts';
@@ -40,21 +43,9 @@ export interface ScenarioFile {
   readonly sources: readonly HostInput[];
   /** Returns an instance of the scenario whose modules no run has used. */
   readonly reload: () => CompleteScenario;
-  /** Absent unless its callback programs have a bundle of their own. */
-  readonly programs?: ProgramBundle | undefined;
-  /** See `ScenarioOrigin.probeMachines`. Absent unless it has callback programs. */
-  readonly probeMachines?: ProgramBundle['probeMachines'] | undefined;
+  readonly programs: Programs;
   /** Returns the path of the file's bundle. It is built on first use, and deleted at exit. */
   readonly bundle: () => string;
-}
-
-/** The bundle from which a scenario's callback programs boot. */
-export interface ProgramBundle {
-  readonly path: string;
-  /** See `ScenarioOrigin.reloadMachines`. */
-  readonly reloadMachines: () => CompleteScenario['machines'];
-  /** See `ScenarioOrigin.probeMachines`. */
-  readonly probeMachines: () => ProgramBundle['reloadMachines'];
 }
 
 /** Node evaluates a module once per thread, so all loaders of a thread must share its first instance. */
@@ -87,7 +78,7 @@ export function evaluateFile(address: string): ScenarioFile {
   const load = (): Exports =>
     isNative ? nativeExports(path, absolute, bundle) : bundledExports(path, bundle());
   const file = scenarioFileOf(address, sources, load, bundle, () =>
-    fromSameSources(sources, () => writeProgramBundle(path, bundle())),
+    fromSameSources(sources, () => writeBundle(path, absolute, 'program')),
   );
   evaluatedFiles.set(key, file);
   return file;
@@ -108,61 +99,32 @@ export function evaluateBundledFile(address: string, bundle: string, programBund
 }
 
 /** Bundles the callback programs of a file, for a scenario that does not come from that file itself. */
-export function loadPrograms(address: string): ProgramBundle {
+export function loadPrograms(address: string): Programs {
   const { file } = splitParameters(address);
-  return requirePrograms(address, writeBundle(file, resolve(file), 'program'));
+  return programsOf(address, writeBundle(file, resolve(file), 'program'));
 }
 
 /** Like `loadPrograms`, for Jest, whose `require` cannot load ES modules. */
-export async function importPrograms(address: string): Promise<ProgramBundle> {
+export async function importPrograms(address: string): Promise<Programs> {
   const { file } = splitParameters(address);
   const path = writeBundle(file, resolve(file), 'program');
-  useSourceMaps();
-  return programsOf(address, path, (await import(pathToFileURL(path).href)) as Bundle);
+  await importBundle(path);
+  return programsOf(address, path);
 }
 
-function requirePrograms(address: string, path: string): ProgramBundle {
-  useSourceMaps();
-  return programsOf(
-    address,
-    path,
-    withLoadErrors(splitParameters(address).file, () => require(path) as Bundle),
-  );
-}
-
-/** Whether a scenario has machines that `callback` has made. */
-export function hasCallbackPrograms({ machines = {} }: Scenario): boolean {
-  return withoutCombinations(machines).some(programOf);
-}
-
-function writeProgramBundle(path: string, scenarioBundle: string): string | undefined {
-  const isNeeded = needsProgramBundle(readFileSync(scenarioBundle, 'utf8'));
-  return isNeeded ? writeBundle(path, resolve(path), 'program') : undefined;
-}
-
-/** The scenario has been validated, so a boot need not do that again. */
-function programsOf(address: string, path: string, { default: evaluate }: Bundle): ProgramBundle {
+function programsOf(address: string, path: string): Programs {
   const { file } = splitParameters(address);
-  const evaluateScenario = (): unknown =>
-    scenarioIn(
-      address,
-      defaultExport(
-        file,
-        withLoadErrors(file, () => evaluate(programHost)),
+  return withLoadErrors(file, () =>
+    programsFrom(path, (evaluate) =>
+      scenarioIn(
+        address,
+        defaultExport(
+          file,
+          withLoadErrors(file, () => evaluate(programHost) as Exports),
+        ),
       ),
-    );
-  return {
-    path,
-    reloadMachines: () => (programHost.whileLoading(evaluateScenario) as CompleteScenario).machines,
-    probeMachines: () => probedMachines(address, path),
-  };
-}
-
-function probedMachines(address: string, bundle: string): ProgramBundle['reloadMachines'] {
-  const path = withLoadErrors(splitParameters(address).file, () =>
-    writeProbedBundle(bundle, readFileSync(bundle, 'utf8')),
+    ),
   );
-  return requirePrograms(address, path).reloadMachines;
 }
 
 /** Throws UsageError if a scenario's or a test's file cannot be read, or is not UTF-8. */
@@ -181,7 +143,7 @@ interface Exports {
 }
 
 interface Bundle {
-  readonly default: (host?: typeof programHost) => Exports;
+  readonly default: () => Exports;
 }
 
 function scenarioIn(address: string, exported: unknown): unknown {
@@ -208,21 +170,18 @@ function scenarioFileOf(
   const [first, given] = asLoad(evaluateFirst, evaluateAgain);
   const scenario = completeScenario(given, path);
   const hasPrograms = hasCallbackPrograms(scenario);
-  if (hasPrograms) checkSharedVariables(path, readFileSync(bundle(), 'utf8'), evaluateAgain() as Scenario);
-  // Bundling takes about a second, so the first run uses the instance that is already loaded. That is not
-  // possible with callback programs, because each of their boots needs a new instance from the bundle.
-  let isUnused = !hasPrograms;
+  if (hasPrograms) checkSharedVariables(path, readBundle(bundle()), evaluateAgain() as Scenario);
+  // Bundling takes about a second, so the first run uses the instance that is already loaded.
+  let isUnused = true;
   const reload = (): CompleteScenario => {
     if (!isUnused) return completeScenario(evaluateAgain(), path);
     isUnused = false;
     return scenario;
   };
   const programBundle = hasPrograms ? findProgramBundle() : undefined;
-  const programs = programBundle === undefined ? undefined : requirePrograms(address, programBundle);
   return {
     scenario,
-    programs,
-    probeMachines: hasPrograms ? () => probedMachines(address, programBundle ?? bundle()) : undefined,
+    programs: programBundle === undefined ? sharedPrograms() : programsOf(address, programBundle),
     sources,
     reload,
     bundle,
@@ -262,15 +221,11 @@ function nativeExports(path: string, absolute: string, bundle: () => string): Ex
 
 /** Evaluates the bundled modules again. */
 function bundledExports(path: string, bundle: string): Exports {
-  return withLoadErrors(path, () => evaluateModules(bundle));
+  return withLoadErrors(path, () => evaluateBundle(bundle));
 }
 
-/** Loads the modules of a bundle, and returns the exports of its entry point. */
+/** Evaluates the modules of a bundle, and returns the exports of its entry point. */
 export function evaluateBundle(bundle: string): Exports {
-  return asLoad(() => evaluateModules(bundle));
-}
-
-function evaluateModules(bundle: string): Exports {
   useSourceMaps();
   return (require(bundle) as Bundle).default();
 }

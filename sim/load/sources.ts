@@ -46,6 +46,15 @@ export function readSources(...files: readonly string[]): HostInput[] {
   return [...log];
 }
 
+/** Whether one of these files imports a file of detcd by its path, which a bundle would then copy. */
+export function importsOwnFile(sources: readonly HostInput[]): boolean {
+  const imports = ({ subject }: HostInput): readonly string[] =>
+    importsByFile.get(subject, () => importsOf(subject));
+  return recordIn(null, () =>
+    sources.some((each) => each.kind === 'content' && imports(each).some(isOwnFile)),
+  );
+}
+
 /** A link above the project, such as macOS's /tmp, must not appear in the names of a fingerprint. */
 function inRealDirectory(file: string): string {
   const { value } = currentInput('link', dirname(resolve(file)));

@@ -39,14 +39,17 @@ export function readTestModules(file: string, { isJestWithoutFile = false } = {}
     bundle() {
       if (isJestWithoutFile)
         throw new UsageError(`Jest's configuration may change what the test imports. ${ownFileHint}`);
-      const flag = flags.find((each) => changesImports(each, file));
-      if (flag !== undefined)
-        throw new UsageError(
-          `Node's \`${flag.name} ${flag.value}\` may change what the test imports. ${ownFileHint}`,
-        );
+      const obstacle = findFlagObstacle(file);
+      if (obstacle !== undefined) throw new UsageError(`${obstacle}. ${ownFileHint}`);
       return fromSameSources(sources, () => bundleTestFile(file));
     },
   };
+}
+
+/** Returns the reason, if a flag of Node may give a file other modules than a bundler would. */
+export function findFlagObstacle(file: string): string | undefined {
+  const flag = loadingFlags().find((each) => changesImports(each, file));
+  return flag && `Node's \`${flag.name} ${flag.value}\` may change what the test imports`;
 }
 
 /** These only remove types, as the bundler does. */

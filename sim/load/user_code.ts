@@ -51,6 +51,18 @@ export function callerOf(called: (...args: never[]) => unknown): {
   return { frame, file: parseFrame(frame)?.file ?? 'script' };
 }
 
+/** Returns the whole stack below a running function, innermost first, with the callers that await it. */
+export function stackBelow(called: (...args: never[]) => unknown): { file: string; line: number }[] {
+  const [holder, limit] = [{ stack: '' }, Error.stackTraceLimit];
+  Error.stackTraceLimit = Infinity;
+  Error.captureStackTrace(holder, called);
+  Error.stackTraceLimit = limit;
+  return holder.stack
+    .split('\n')
+    .flatMap((frame) => parseFrame(frame.replace('at async ', 'at ')) ?? [])
+    .map(({ file, position }) => ({ file: normalize(file), line: parseInt(position, 10) }));
+}
+
 /** The errors that detcd throws when it is misused. */
 const usageErrorNames = new Set(['UsageError', 'ScriptError', 'DeterminismError', 'ModelError']);
 

@@ -7,7 +7,7 @@
  * state is not as expected, the test runs without workers.
  */
 import { isBuiltin } from 'node:module';
-import { isAbsolute, normalize, relative } from 'node:path';
+import { isAbsolute, normalize, relative, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { UsageError } from '../base/usage_error.ts';
@@ -29,6 +29,8 @@ interface ModuleNode {
 
 /** The fields of vitest's `WorkerGlobalState` that are read. */
 interface VitestState {
+  readonly filepath?: string;
+  readonly current?: { readonly type: string; readonly fullTestName?: string; readonly concurrent?: boolean };
   readonly evaluatedModules?: {
     getModuleById(id: string): ModuleNode | undefined;
     getModuleByUrl(url: string): ModuleNode | undefined;
@@ -49,11 +51,45 @@ interface VitestState {
 type Graph = Map<ModuleNode, Map<string, ModuleNode> | null>;
 
 const staticImport = /await (__vite_ssr_import__\(("[^"]*"))/g;
+const mockCall = /\bvi(?:test)?\.(?:mock|doMock|hoisted)(?=\()/;
 const quoted = JSON.stringify;
+
+const vitestState = () => Reflect.get(globalThis, '__vitest_worker__') as VitestState | undefined;
+
+/** Returns the file and the test that vitest is running in this thread, or undefined outside vitest. */
+export function runningVitestTest():
+  { readonly path: string; readonly name: string | undefined } | undefined {
+  const { filepath, current } = vitestState() ?? {};
+  // vitest knows only which of its concurrent tests has started last.
+  const isKnown = current?.type === 'test' && current.concurrent !== true;
+  return filepath === undefined
+    ? undefined
+    : { path: normalize(filepath), name: isKnown ? current.fullTestName : undefined };
+}
+
+/** Returns how vitest's configuration gives a test file other modules than a bundler would, if it does. */
+export function findVitestObstacle(testPath: string): string | undefined {
+  const state = vitestState() ?? {};
+  const { setupFiles = [], defines = {} } = state.config ?? {};
+  const ownModules = (entries: readonly string[]): ModuleNode[] =>
+    [...graphOf(state, entries)].flatMap(([node, imports]) => (imports === null ? [] : [node]));
+  const modules = ownModules([testPath.replaceAll(sep, '/')]);
+  const found = new Set(readSources(testPath).map(({ subject }) => subject));
+  const replaced = modules
+    .map(pathOf)
+    .find((path) => !found.has(path) && !/[\\/]node_modules[\\/]/.test(path));
+  if (replaced !== undefined) return `only vitest's configuration leads to ${relative('.', replaced)}`;
+  const defined = Object.keys(defines).find((name) => modules.some((node) => codeOf(node).includes(name)));
+  if (defined !== undefined) return `only vitest's configuration defines \`${defined}\``;
+  const setup = ownModules(setupFiles).find((node) => modules.includes(node) || mockCall.test(codeOf(node)));
+  return (
+    setup && `vitest's \`setupFiles\` may change what the test imports, through ${relative('.', setup.file)}`
+  );
+}
 
 /** Describes the test file that vitest is running in this thread. */
 export function readVitestModules(testPath: string): TestModules {
-  const state = (Reflect.get(globalThis, '__vitest_worker__') ?? {}) as VitestState;
+  const state = vitestState() ?? {};
   const { root = '', setupFiles = [], defines, serializedDefines, env } = state.config ?? {};
   const graph = graphOf(state, [testPath, ...setupFiles]);
   const files = [...graph.keys()].map(pathOf).filter((path) => isAbsolute(path) && !isOwnFile(path));
@@ -111,7 +147,7 @@ function obstacleOf({ config, environment }: VitestState, graph: Graph): string 
       return `this version or mode of vitest does not show what it made of ${name}`;
     if (imports === null) continue;
     const code = withoutAwaits(codeOf(node));
-    const [mock] = /\bvi(?:test)?\.(?:mock|doMock|hoisted)(?=\()/.exec(code) ?? [];
+    const [mock] = mockCall.exec(code) ?? [];
     if (mock !== undefined) return `${name} uses \`${mock}\`, which only its test runner can execute`;
     try {
       compileFunction(code);

@@ -123,13 +123,13 @@ function explainModuleState(request: RunRequest, file: RunFile): RunFile {
   const [first, ...others] = info.verdict.violations;
   const { reload, reloadMachines } = originOf(request.scenario) ?? {};
   // The watchdog would not recognize the loop in another scenario, and would wait out its whole limit.
-  if (first === undefined || first.id === noSpin.id || reload === undefined) return file;
+  if (first === undefined || first.id === noSpin.id || reloadMachines === undefined) return file;
   if (!withoutCombinations(request.scenario.machines).some(programOf)) return file;
   let machines: CompleteScenario['machines'] | undefined;
-  const shared =
-    reloadMachines === undefined
-      ? reload()
-      : withOrigin(reload(), { source: { file: '' }, reloadMachines: () => (machines ??= reloadMachines()) });
+  const shared = withOrigin(reload?.() ?? request.scenario, {
+    source: { file: '' },
+    reloadMachines: () => (machines ??= reloadMachines()),
+  });
   if (digestOf({ ...request, scenario: shared }) === info.digest) return file;
   const hint = msg(
     'run/module-state',

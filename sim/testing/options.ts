@@ -35,14 +35,14 @@ export interface SimTestOptions extends RunOverrides {
   readonly goals?: boolean;
   /**
    * The file whose default export is the scenario, relative to the working directory or else to the test
-   * (default: none). The test then loads it as the CLI does, with fresh module state for each run and each
-   * boot of a `callback` program, and a failure also prints a `detcd run` command. The test fails with
+   * (default: none). The test then loads it as the CLI does, with fresh module state for each run, and
+   * a failure also prints a `detcd run` command. The test fails with
    * UsageError if its scenario is a modified copy. Under Jest, worker threads need this option.
    */
   readonly file?: string;
   /**
    * Like `file`, but the test takes only the `callback` programs from it, for its groups of the same names
-   * (default: none). Use it to run async programs with the test's own workload or nemesis. It may have
+   * (default: none). Use it if a boot cannot evaluate the test file, as with mocks. It may have
    * parameters, as in `./cluster.ts?members=5`.
    */
   readonly programs?: string;

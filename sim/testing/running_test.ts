@@ -19,7 +19,7 @@ import { formatVerdict, formatElapsed, formatRow, plural, slugOf, wrappedRow } f
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { describeTried, emptyReadLines, faultsLine } from '../report/pass_summary.ts';
 import { FailureStore } from './stored_failures.ts';
-import type { ProgramBundle } from '../load/scenario_file.ts';
+import type { Programs } from '../load/program_bundle.ts';
 import { ScriptGuard } from './script_guard.ts';
 import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
@@ -105,7 +105,7 @@ export interface TestContext {
   /** The test file as the runner has loaded it (default: as it is now). */
   readonly modules?: TestModules | undefined;
   /** The callback programs to boot instead of the given scenario's own. */
-  readonly programs?: ProgramBundle | undefined;
+  readonly programs?: Programs | undefined;
   /** Gets the code coverage of the test's Node programs (default: it is not collected). */
   readonly reportCoverage?: CoverageReporter | undefined;
 }

@@ -22,7 +22,8 @@ import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { scenarioSchema } from '../load/scenario_schema.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
 import { wantsDebugger } from '../runtimes/node/session.ts';
-import { activeCollector, type TestModifier } from '../load/test_file.ts';
+import { activeCollector } from '../load/test_file.ts';
+import type { TestModifier } from '../load/test_collection.ts';
 import { argumentsOfRow, formatTitle } from '../load/test_title.ts';
 import type { Declare } from './runners.ts';
 import { recordOutcome, type TestOutcome } from '../report/results_page.ts';
@@ -32,12 +33,10 @@ import {
   findScenarioFile,
   type ImportModule,
 } from '../load/file_option.ts';
-import {
-  hasCallbackPrograms,
-  importPrograms,
-  loadPrograms,
-  type ProgramBundle,
-} from '../load/scenario_file.ts';
+import { importProgramsOfCaller } from '../load/caller_programs.ts';
+import { bootCollector } from '../load/library_calls.ts';
+import { hasCallbackPrograms, type Programs } from '../load/program_bundle.ts';
+import { importPrograms, loadPrograms } from '../load/scenario_file.ts';
 import { readTestModules, type TestModules } from '../load/test_modules.ts';
 import { type CoverageReporter, nodeCoverageReporter } from '../files/coverage_files.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
@@ -64,9 +63,7 @@ const overtimeMs = 600_000;
  *
  * `DETCD_SEED=N` runs only that seed, prints its programs' output, and always writes a report.
  *
- * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
- * survives their crashes, which can hide a bug. Declare a program's state inside its function. A `callback`
- * program that uses `async` needs that option, or `programs`.
+ * Each boot of a `callback` program evaluates the test file again, so that the program has its own variables.
  *
  * @example
  * import { etcd, node, simTest, unique } from 'detcd';
@@ -137,6 +134,9 @@ export function simTestOf(
 ): SimTest {
   const declared = new DeclaredTests(runner);
   const add: AddTest = ({ frame, file }, modifier, name, options, given) => {
+    // A boot needs only the machines, which have been validated.
+    const boot = bootCollector();
+    if (boot !== undefined) return boot.collect(name, options, given ?? options, modifier);
     const subject = `simTest('${name}')`;
     checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
     const scenario =
@@ -169,7 +169,8 @@ export function simTestOf(
       try {
         if (options.file !== undefined)
           await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
-        const programs = await programsOfTest(options, scenario, testPath, runner);
+        const code = modules ?? readModules?.(testPath);
+        const programs = await programsOfTest(options, scenario, { testPath, fullName, runner, code });
         record(
           await runSimTest(loader, name, options, scenario, testPath, {
             runner,
@@ -178,7 +179,7 @@ export function simTestOf(
             onProgress,
             programs,
             timeoutMs: limitMs,
-            modules: modules ?? readModules?.(testPath),
+            modules: code,
             reportCoverage: coverageReporter?.() ?? nodeCoverageReporter(),
           }),
         );
@@ -237,9 +238,13 @@ function withModifier(add: AddTest, modifier: TestModifier | undefined): SimTest
 async function programsOfTest(
   { file, programs }: SimTestOptions,
   scenario: Scenario,
-  testPath: string,
-  runner: RunnerName,
-): Promise<ProgramBundle | undefined> {
+  {
+    testPath,
+    fullName,
+    runner,
+    code,
+  }: { testPath: string; fullName: string; runner: RunnerName; code: TestModules | undefined },
+): Promise<Programs | undefined> {
   if (file !== undefined && programs !== undefined)
     throw new UsageError(
       '`programs`: the test has `file`, which includes the programs. Remove one of them.',
@@ -247,7 +252,8 @@ async function programsOfTest(
     );
   if (programs !== undefined)
     return (runner === 'jest' ? importPrograms : loadPrograms)(findProgramsFile(programs, testPath));
-  const isFromFile = runner === 'jest' && file !== undefined && hasCallbackPrograms(scenario);
+  if (file === undefined) return importProgramsOfCaller(`${testPath}#${fullName}`, scenario, code?.sources);
+  const isFromFile = runner === 'jest' && hasCallbackPrograms(scenario);
   return isFromFile ? importPrograms(findScenarioFile(file, testPath)) : undefined;
 }
 

@@ -279,6 +279,7 @@ const readsOwnFiles = new Set([
   'sim/files/coverage_files.ts',
   'sim/files/opened_file.ts',
   'sim/files/run_files.ts',
+  'sim/load/scenario_bundle.ts',
   'sim/load/scenario_file.ts',
   'sim/testing/failures_file.ts',
   'sim/testing/test_calls.ts',

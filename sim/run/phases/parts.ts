@@ -99,7 +99,7 @@ export class RunParts {
 
   /** Starts no machine. Throws UsageError if the request does not fit the scenario. */
   constructor(request: RunRequest, origin: ScenarioOrigin, baselineFor: BaselineFinder) {
-    const { source, reload, reloadMachines, env } = origin;
+    const { source, reload, reloadMachines, sharing, env } = origin;
     this.findBaseline = baselineFor;
     const { scenario, bugs = [], load = [], durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
@@ -140,6 +140,7 @@ export class RunParts {
         parameters: request,
         nemesisOptions: typeof scenario.nemesis === 'function' ? null : (scenario.nemesis ?? {}),
         reload: () => (reloadMachines?.() ?? reload?.().machines)?.[group.name],
+        sharing,
         history: () => this.clients.history(),
         spawn: (runtime, options) =>
           group.machines.map((number) => {

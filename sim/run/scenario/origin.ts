@@ -1,9 +1,9 @@
 /**
  * A scenario's origin: the file that it came from, and how to evaluate that file again.
  *
- * A scenario that can be evaluated again gets a new instance for each run, and for each boot of a callback
- * program. A module's variables then behave like a process's memory. A scenario that was passed as an object
- * has closures that cannot be copied, so sim/pool/confirm.ts detects state that leaks through them.
+ * Each boot of a callback program gets a new instance of the scenario's modules, whose variables then behave
+ * like a process's memory. A scenario from a file also gets one for each run. One that was passed as an object
+ * keeps its other closures, so sim/pool detects state that leaks through them.
  *
  * The origin is a property that is not enumerable. A modified copy such as `{ ...scenario, clients: 1 }`
  * therefore has none: it is no longer built in, and a reload cannot undo its changes.
@@ -12,9 +12,10 @@ import type { Fingerprint } from '../../trace/fingerprint.ts';
 import type { RecordedEnv } from '../../trace/recorded_env.ts';
 import type { ScenarioSource } from '../../trace/run_info.ts';
 import type { CompleteScenario } from './scenario.ts';
+import type { Sharing } from './service.ts';
 
 /** The part of a scenario's origin that the runner uses. sim/load/loader.ts adds the rest. */
-export interface ScenarioOrigin {
+export interface ScenarioOrigin extends ProgramOrigin {
   /** The file that a trace records. Absent if the scenario is built in. */
   readonly source?: ScenarioSource;
   /** The file or `FILE#TEST` by which a command loads it. Absent if it is built in. */
@@ -23,9 +24,17 @@ export interface ScenarioOrigin {
   readonly env?: RecordedEnv;
   /** Returns an instance whose modules no run has used. Absent if the scenario cannot be evaluated again. */
   readonly reload?: () => CompleteScenario;
+  /** Returns `RunInfo.fingerprint` for the finished run that had this world. */
+  readonly fingerprintOfRun?: (world: object) => Fingerprint;
+  /** @internal */
+  readonly baselines?: BaselineCache;
+}
+
+/** Where the boots of a scenario's callback programs get their functions. */
+export interface ProgramOrigin {
   /**
-   * Returns the machines for one boot of a callback program, from new instances of the modules and their
-   * packages, with `async` compiled. Absent if those of `reload` will do.
+   * Returns the machines for one boot, from new instances of the modules and their packages, with `async`
+   * compiled. Without it, a boot gets those of `reload`, as in a browser.
    * @internal
    */
   readonly reloadMachines?: (() => CompleteScenario['machines']) | undefined;
@@ -34,10 +43,8 @@ export interface ScenarioOrigin {
    * @internal
    */
   readonly probeMachines?: (() => () => CompleteScenario['machines']) | undefined;
-  /** Returns `RunInfo.fingerprint` for the finished run that had this world. */
-  readonly fingerprintOfRun?: (world: object) => Fingerprint;
   /** @internal */
-  readonly baselines?: BaselineCache;
+  readonly sharing?: Sharing | undefined;
 }
 
 /**

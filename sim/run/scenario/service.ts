@@ -183,10 +183,12 @@ export interface ServiceContext extends MachineGroup {
   /** @internal */
   readonly recovery: RecoveryGoals;
   /**
-   * Returns this service from a new instance of the scenario's modules, if the scenario has a file.
+   * Returns this service from a new instance of the scenario's modules, if there can be one.
    * @internal
    */
   readonly reload?: () => AnyService | undefined;
+  /** @internal */
+  readonly sharing?: Sharing | undefined;
   /**
    * Returns the operations of the workload's clients so far.
    * @internal
@@ -411,3 +413,14 @@ export const instanceSchema: z.ZodType = z
     dispose: syncFunction,
   } satisfies Record<keyof ServiceInstance, z.ZodType>)
   .partial();
+
+/**
+ * Applies if a boot finds no new instance of its program, and so calls the function that the user has passed.
+ * @internal
+ */
+export interface Sharing {
+  /** Why there is none. */
+  readonly problem: string;
+  /** Whether a program uses nothing outside its function, and so needs none. */
+  isSelfContained(program: (...args: never[]) => unknown): boolean;
+}

@@ -9,7 +9,8 @@
  *     something that was started never ended, such as a script's wait (../world/open_items.ts)
  *     known failures kept every property from ever holding
  *
- * It is also so if any one run had a stale build, made a call that is not simulated, or was cut short.
+ * It is also so if any one run had a stale build, restarted a program without resetting its variables, made a
+ * call that is not simulated, or was cut short.
  *
  * One seed may miss a fault or a rare event. So some of the rules apply only to all seeds of a test.
  */
@@ -24,6 +25,7 @@ import type { VerdictFacts } from '../../trace/summary/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { CheckReport } from '../scenario/service.ts';
+import type { World } from '../world/world.ts';
 
 /** A reason why a test without violations is inconclusive. */
 export interface InconclusiveReason extends StructuredMessage {
@@ -44,6 +46,12 @@ export const operationsSucceed: Property = {
 const currentBuild: Property = {
   id: 'run/current-build',
   guarantee: 'The programs are built from their current source.',
+};
+
+/** The property that a restart with the old variables leaves undecided. */
+const freshBoots: Property = {
+  id: 'run/fresh-boots',
+  guarantee: 'A program that restarts has lost its memory.',
 };
 
 /** The property that an open item leaves undecided. */
@@ -83,6 +91,7 @@ export function inconclusiveReasons(runs: readonly VerdictFacts[], scope: Scope)
   const mayLackData = failed.length > 0 || (scope === 'sample' && activities.some(hasFaults));
   return [
     ...findStaleBuild(runs),
+    ...findSharedVariables(runs),
     ...lostSubject(runs),
     ...findNeverEnded(activities),
     ...failed,
@@ -115,6 +124,25 @@ function findStaleBuild(runs: readonly VerdictFacts[]): InconclusiveReason[] {
   const isStale = runs.some(({ warnings = [] }) => warnings.some(({ kind }) => kind === 'stale'));
   const reason = msg('verdict/stale', 'the program that ran is not built from the current source');
   return isStale ? [{ id: currentBuild.id, ...reason }] : [];
+}
+
+/** Records that a callback program has restarted with its old variables, because of `problem`. */
+export function warnOfSharedVariables(world: Pick<World, 'warn'>, problem: string): void {
+  const warning = msg(
+    'callback/shared-variables',
+    "A callback program kept the variables outside its function across a restart, because {problem}. Export the scenario from a file of its own, and name that in the test's `file` or `programs` option, or pass its path to `run`. If they are meant to survive, give callback() the option `sharesVariables`.",
+    { problem },
+  );
+  world.warn(warning, { kind: 'unchecked', topic: freshBoots.id });
+}
+
+function findSharedVariables(runs: readonly VerdictFacts[]): InconclusiveReason[] {
+  const isShared = runs.some(({ warnings = [] }) => warnings.some(({ topic }) => topic === freshBoots.id));
+  const reason = msg(
+    'verdict/shared-variables',
+    'a restart did not reset the variables of a callback program',
+  );
+  return isShared ? [{ id: freshBoots.id, ...reason }] : [];
 }
 
 /**
@@ -163,7 +191,7 @@ export function markVacuousChecks(
  * belongs to none of those properties, its own message serves as the guarantee.
  */
 function createUndecidedCheck(reason: InconclusiveReason): CheckResult {
-  const properties = [operationsSucceed, usesData, currentBuild, hasSubject, startedWorkEnds];
+  const properties = [operationsSucceed, usesData, currentBuild, freshBoots, hasSubject, startedWorkEnds];
   const guarantee = properties.find(({ id }) => id === reason.id)?.guarantee ?? reason.message;
   return { guarantee, id: reason.id, status: 'unknown', detail: messageOf(reason) };
 }

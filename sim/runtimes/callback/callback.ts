@@ -5,8 +5,8 @@
  * Operations that take time, such as timers and syncs, complete through a callback or a promise
  * (event_loop.ts). A crash loses the program's memory, with its timers, promises and unfinished syncs.
  *
- * If the scenario has a file, each boot takes the program from a new instance of its modules
- * (run/scenario/origin.ts). Only then can it use `await`, which must be compiled (async_functions.ts).
+ * Each boot takes the program from a new instance of its modules (run/scenario/origin.ts), in which `await` is
+ * compiled (async_functions.ts).
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
@@ -23,9 +23,11 @@ import { ProgramError } from '../../run/machines/datagrams.ts';
 import { type Process, type ProcessHost, refused, type Runtime } from '../../run/machines/process.ts';
 import type { NodeStatus } from '../../run/machines/status.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
+import { warnOfSharedVariables } from '../../run/verdict/tested_something.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
+import { withoutGuard } from '../../world/guard.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { EventLoop, ProgramPromise } from './event_loop.ts';
+import { currentLoop, EventLoop, ProgramPromise } from './event_loop.ts';
 import { type Files, filesOf } from './files.ts';
 import { StormGuard } from './storm_guard.ts';
 import { toExactJson } from '../../trace/literals.ts';
@@ -140,6 +142,12 @@ export interface CallbackOptions {
    * but it has HOSTNAME and HOME. TZ and LANG set the time zone and the locale (default: UTC and en-US).
    */
   readonly env?: Readonly<Record<string, string>>;
+  /**
+   * Whether all machines and boots call the very function that you pass (default false). The variables outside
+   * it are then shared with the test, and survive a crash, so a program that keeps data there can pass although
+   * it loses that data. Such a program cannot be async.
+   */
+  readonly sharesVariables?: boolean;
   /** Describes a message on the timeline, which otherwise shows its `type`. */
   describe?(this: void, message: unknown): string;
 }
@@ -156,6 +164,7 @@ const optionsSchema = z
     namePrefix: z.string().min(1),
     eventsPerSecondMax: wholeNumber(1),
     env: z.record(z.string(), z.string()),
+    sharesVariables: z.boolean(),
     describe: syncFunction,
   })
   .partial();
@@ -166,9 +175,9 @@ const optionsSchema = z
  * The global timers, clocks and random values are the machine's. The program's function may be async, and
  * messages and requests then wait until it has returned. An unhandled rejection is a crash.
  *
- * Declare the program's state inside its function. Each boot gets fresh module variables only if the scenario
- * is loaded from a file: by the CLI, or by `simTest` with `file`. Otherwise all machines share an outer
- * variable and no crash clears it, so a program that loses data can pass. Async functions need such a file.
+ * Each boot has new instances of the program's modules, so their variables are the memory of one process. For
+ * that, detcd evaluates the code that has made the scenario again. If it cannot, a run that restarts the
+ * program is inconclusive, unless the program uses no outer variable or has `sharesVariables`.
  *
  * @example
  * import { callback, scenario } from 'detcd';
@@ -193,10 +202,20 @@ export function callback<Running extends Program>(
     ...(options.env && { env: options.env }),
     hasRoles: true,
     options: { ...options, program },
-    create({ spawn, members, reload }) {
+    create({ spawn, members, reload, sharing, world }) {
+      const booted = new Set<number>();
       const start: ProgramFunction<Running> = (machine) => {
-        const fresh = programOf(reload?.()) as typeof program | undefined;
-        return (fresh ?? program)(machine);
+        const isDeclared = options.sharesVariables === true;
+        const fresh = isDeclared ? undefined : (programOf(reload?.()) as typeof program | undefined);
+        if (fresh !== undefined) return fresh(machine);
+        (currentLoop() as EventLoop).whyUncompiled = isDeclared
+          ? 'it has `sharesVariables`'
+          : sharing?.problem;
+        const isRestart = booted.has(machine.number);
+        booted.add(machine.number);
+        if (isRestart && !isDeclared && sharing && !withoutGuard(() => sharing.isSelfContained(program)))
+          warnOfSharedVariables(world, sharing.problem);
+        return program(machine);
       };
       const machines = spawn(callbackRuntime(start, members, options));
       return {
@@ -214,9 +233,11 @@ export function callback<Running extends Program>(
   };
 }
 
-/** Returns the function that was passed to `callback`, or undefined for another kind of service. */
+/** Returns the function that was passed to `callback`, unless it has `sharesVariables`. */
 export function programOf(service: AnyService | undefined): unknown {
-  return service?.kind === 'callback' ? Reflect.get(Object(service.options), 'program') : undefined;
+  if (service?.kind !== 'callback') return undefined;
+  const { program, sharesVariables } = Object(service.options) as CallbackOptions & { program?: unknown };
+  return sharesVariables === true ? undefined : program;
 }
 
 const initialStatus: NodeStatus = { role: 'follower' };

@@ -83,6 +83,8 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   /** Its globals and Node's modules (modules/boot.ts), once it has used any. A browser has none. */
   boot: object | undefined;
   handlers: ProcessHandlers | undefined;
+  /** Why the program's `async` functions have not been compiled, if that is known. */
+  whyUncompiled: string | undefined;
   private readonly storms: StormGuard;
   private readonly ticks: Job[] = [];
   private readonly microtasks: Job[] = [];
@@ -122,7 +124,8 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
     if (this.refusal !== undefined) throw this.refusal;
   }
 
-  private drain(): void {
+  /** Runs the ticks and microtasks that are waiting. A boot calls it to finish loading its modules. */
+  drain(): void {
     while (this.ticks.length > 0 || this.microtasks.length > 0) {
       while (this.ticks.length > 0) this.runJobs(this.ticks.splice(0));
       while (this.microtasks.length > 0) this.runJobs(this.microtasks.splice(0));
@@ -223,10 +226,14 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   }
 
   onRealWork(kind: 'promise' | 'callback', stack: string): void {
+    const ifAsync =
+      this.whyUncompiled === undefined
+        ? ''
+        : ` The program's async functions are not compiled, because ${this.whyUncompiled}. Export the scenario from a file of its own, and name that in the test's \`file\` or \`programs\` option, or pass its path to \`run\`.`;
     this.refusal ??= usageError(
       this.linesOf(stack),
       kind === 'promise'
-        ? `this creates a promise that cannot settle in the simulation. If it is an async function, detcd must load the scenario from its own file: export it there, and name that file in simTest's \`file\` or \`programs\` option, or pass its path to \`run\`. If it is an API of Node or the browser, use a synchronous one, ${useNode}.`
+        ? `this creates a promise that cannot settle in the simulation.${ifAsync} If it is an API of Node or the browser, use a synchronous one, ${useNode}.`
         : `this starts work on Node's real event loop, whose callback would never run in the simulation. Use the global timers, machine.send and machine.disk, ${useNode}.`,
     );
   }

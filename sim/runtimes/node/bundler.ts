@@ -22,13 +22,14 @@ export interface BundleRequest {
    *
    * - `node`: an ES module whose default export evaluates a scenario's file (bundler_scenario.ts).
    * - `program`: the same for each boot of its callback programs, with their packages (bundler_program.ts).
-   * - `test`: the same for a test file, with substitutes for its test runner's modules.
+   * - `test`: like `node` for a test file, with substitutes for its test runner's modules.
+   * - `caller`: like `program` for a test file or a script, with those substitutes (load/caller_programs.ts).
    * - `browser`: CommonJS. The viewer's worker supplies `detcd` and `detcd/*`.
    * - `confined`: CommonJS from untrusted sources (bundler_confined.ts).
    *
    * Except for `node` and `test`, `async` is compiled to generators (bundler_async.ts).
    */
-  readonly target: 'node' | 'program' | 'test' | 'browser' | 'confined';
+  readonly target: 'node' | 'program' | 'test' | 'caller' | 'browser' | 'confined';
 }
 
 /** The code with its inline source map, or a message with the location of the first error. */

@@ -51,7 +51,7 @@ export function adaptAsync(code: string): string {
   // esbuild's helpers come before the comment that names the first module.
   const end = Math.max(0, code.indexOf('\n// '));
   const names = new Map<string, string>();
-  const helpers = `globalThis.Promise[Symbol.for(${JSON.stringify(asyncHelpersKey)})]`;
+  const helpers = `Promise[Symbol.for(${JSON.stringify(asyncHelpersKey)})]`;
   const prelude = code
     .slice(0, end)
     .replaceAll(helperDeclaration, (declaration, name: string, helper: string) => {

@@ -3,12 +3,19 @@ import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { json } from 'node:stream/consumers';
+import { compileFunction } from 'node:vm';
 import type * as Esbuild from 'esbuild-wasm';
 import type { BundleRequest, BundleResult } from './bundler.ts';
 import { adaptAsync, withoutAsync } from './bundler_async.ts';
 import { confinedNamespace, confinedOptions } from './bundler_confined.ts';
-import { deferPackages, packageAt, programNamespace, programOptions } from './bundler_program.ts';
-import { type BundleAttempt, hoistImports, runnerNamespace, scenarioOptions } from './bundler_scenario.ts';
+import { deferPackages, failuresOf, packageAt, programNamespace, programOptions } from './bundler_program.ts';
+import {
+  type BundleAttempt,
+  hoistImports,
+  runnerNamespace,
+  scenarioOptions,
+  secondPassOptions,
+} from './bundler_scenario.ts';
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
 
@@ -40,7 +47,13 @@ async function startEsbuild(): Promise<typeof Esbuild> {
     },
   });
   Object.assign(globalThis, { self: globalThis, fs: goFs, path });
-  const esbuild = require('esbuild-wasm/lib/browser.js') as typeof Esbuild;
+  // A single build gains nothing from Go's GC, which takes a fifth of its time. esbuild has no option for that.
+  const library = fs
+    .readFileSync(require.resolve('esbuild-wasm/lib/browser.js'), 'utf8')
+    .replaceAll('this.env = {};', `this.env = { GOGC: "off", GOMEMLIMIT: "1GiB" };`);
+  const module = { exports: {} as typeof Esbuild };
+  compileFunction(library, ['module'])(module);
+  const esbuild = module.exports;
   const wasmModule = new WebAssembly.Module(fs.readFileSync(require.resolve('esbuild-wasm/esbuild.wasm')));
   await esbuild.initialize({ wasmModule, worker: false });
   return esbuild;
@@ -48,7 +61,10 @@ async function startEsbuild(): Promise<typeof Esbuild> {
 
 function targetOptions({ file, target }: BundleRequest, attempt: BundleAttempt): Esbuild.BuildOptions {
   if (target === 'confined') return withoutAsync(confinedOptions(file));
-  if (target === 'program') return withoutAsync(programOptions(file, attempt));
+  if (target === 'program' || target === 'caller') {
+    const options = programOptions(file, target, attempt);
+    return attempt.isAsync ? options : withoutAsync(options);
+  }
   if (target === 'browser')
     return withoutAsync({ entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'] });
   return scenarioOptions(file, target, attempt);
@@ -59,6 +75,7 @@ const adapters: Readonly<Record<BundleRequest['target'], (code: string) => strin
   node: hoistImports,
   test: hoistImports,
   program: (code) => adaptAsync(deferPackages(hoistImports(code))),
+  caller: (code) => adaptAsync(deferPackages(hoistImports(code))),
   browser: adaptAsync,
   confined: adaptAsync,
 };
@@ -83,19 +100,30 @@ async function build(request: BundleRequest, attempt: BundleAttempt): Promise<Bu
   const startMs = Date.now();
   const folder = path.dirname(fs.realpathSync(request.file));
   try {
-    const { outputFiles, metafile } = await esbuild.build({
-      absWorkingDir: folder,
-      bundle: true,
-      format: 'esm',
-      target: `node${process.versions.node}`,
-      jsx: 'automatic',
-      sourcemap: 'inline',
-      logLevel: 'silent',
-      ...targetOptions(request, attempt),
-      metafile: true,
-      write: false,
-    });
-    const code = adapters[request.target](outputFiles.map(({ text }) => text).join(''));
+    const compile = async (options: Esbuild.BuildOptions) => {
+      const { outputFiles, metafile } = await esbuild.build({
+        absWorkingDir: folder,
+        bundle: true,
+        format: 'esm',
+        target: `node${process.versions.node}`,
+        jsx: 'automatic',
+        sourcemap: 'inline',
+        logLevel: 'silent',
+        ...options,
+        metafile: true,
+        write: false,
+      });
+      return { text: outputFiles.map(({ text }) => text).join(''), metafile };
+    };
+    const { text, metafile } = await compile(targetOptions(request, attempt));
+    // esbuild compiles no top-level await, so the first pass has put the modules into an async function.
+    const hasSecondPass = request.target === 'caller' && attempt.isAsync;
+    const code = adapters[request.target](
+      hasSecondPass
+        ? (await compile(withoutAsync(secondPassOptions(request.file, deferPackages(hoistImports(text))))))
+            .text
+        : text,
+    );
     if (request.target === 'confined') return { code, inputs: [], isStale: false };
     const inputs = Object.keys(metafile.inputs)
       .filter((name) => ![runnerNamespace, programNamespace].some((each) => name.startsWith(`${each}:`)))
@@ -108,19 +136,21 @@ async function build(request: BundleRequest, attempt: BundleAttempt): Promise<Bu
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;
     // esbuild's error is its only report of a top-level await.
-    if (request.target === 'test' && !attempt.isAsync && first.text.startsWith('Top-level await'))
+    if (isTestFile && !attempt.isAsync && first.text.startsWith('Top-level await'))
       return build(request, { ...attempt, isAsync: true });
     // A file that a computed `import()` matches may be one that the test never loads.
     if (attempt.hasMatches) return build(request, { ...attempt, hasMatches: false });
-    const unbundlable = request.target === 'program' ? packageAt(first.location?.file ?? '') : undefined;
-    if (unbundlable !== undefined && !attempt.unbundled.includes(unbundlable))
-      return build(request, { ...attempt, unbundled: [...attempt.unbundled, unbundlable] });
+    const isProgram = request.target === 'program' || request.target === 'caller';
+    const failed = isProgram ? packageAt(first.location?.file ?? '') : undefined;
+    if (failed !== undefined && failuresOf(failed, attempt) < 2)
+      return build(request, { ...attempt, failedPackages: [...attempt.failedPackages, failed] });
     return describeError(first, folder);
   }
 }
 
 const request = (await json(process.stdin)) as BundleRequest;
+const isTestFile = request.target === 'test' || request.target === 'caller';
 const esbuild = await startEsbuild();
-const result = await build(request, { isAsync: false, hasMatches: request.target === 'test', unbundled: [] });
+const result = await build(request, { isAsync: false, hasMatches: isTestFile, failedPackages: [] });
 // Exit explicitly, because the timers of esbuild's Go runtime would keep the process alive.
 process.stdout.end(JSON.stringify(result), () => process.exit());

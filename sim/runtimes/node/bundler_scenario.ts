@@ -24,9 +24,21 @@ export const hooksAndMocks: readonly string[] = [
   'mock',
 ];
 
+const runnerFunctions = ['describe', 'suite', 'it', 'test', ...hooksAndMocks].join(', ');
+
 /** They hide the globals of these names from a program's modules (callback/modules/global_object.ts). */
 const programParameters =
-  '__detcdHost, globalThis = __detcdHost.createGlobal(), { global, process } = globalThis';
+  '__detcdHost, __detcdRunner, globalThis = __detcdHost.createGlobal(), { global, process } = globalThis';
+
+/** The parameters of the bundle's function. Jest and vitest can also provide their functions as globals. */
+const parametersOf = {
+  node: '',
+  test: '',
+  program: programParameters,
+  caller: `${programParameters}, { ${runnerFunctions} } = __detcdRunner, expect = __detcdRunner.muted(__detcdExpect)`,
+};
+
+type Target = keyof typeof parametersOf;
 
 /** The settings that depend on how an earlier attempt to bundle the file has failed. */
 export interface BundleAttempt {
@@ -34,14 +46,14 @@ export interface BundleAttempt {
   readonly isAsync: boolean;
   /** Whether the files that a computed `import()` may load are bundled too. */
   readonly hasMatches: boolean;
-  /** The names of the packages that a program's bundle leaves to Node, because they cannot be bundled. */
-  readonly unbundled: readonly string[];
+  /** The names of the packages in which earlier attempts have met an error, once for each (bundler_program.ts). */
+  readonly failedPackages: readonly string[];
 }
 
 /** Returns esbuild's options for a scenario's or a test's `file`. Pass the output to `hoistImports`. */
 export function scenarioOptions(
   file: string,
-  target: 'node' | 'program' | 'test',
+  target: Target,
   { isAsync, hasMatches }: BundleAttempt,
 ): BuildOptions {
   const path = realpathSync(file);
@@ -61,15 +73,52 @@ export function scenarioOptions(
     supported: { 'top-level-await': isAsync, 'template-literal': false },
     define: { 'import.meta': '__detcdMeta' },
     sourceRoot: new URL('.', url).href,
-    banner: {
-      js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default ${isAsync ? 'async ' : ''}function (${target === 'program' ? programParameters : ''}) { let __detcdExports;`,
-    },
-    footer: { js: 'return __detcdExports; }' },
+    sourcesContent: false,
+    ...(target === 'caller' && isAsync ? asyncWrapper : wrapperOf(url, target, isAsync)),
     plugins: [
-      ...(target === 'test' ? [{ name: runnerNamespace, setup: substituteRunners }] : []),
-      ...(target === 'program' ? [] : [{ name: 'packages', setup: leavePackages }]),
+      ...(target === 'test' || target === 'caller'
+        ? [{ name: runnerNamespace, setup: (build: PluginBuild) => substituteRunners(build, target) }]
+        : []),
+      ...(target === 'node' || target === 'test' ? [{ name: 'packages', setup: leavePackages }] : []),
       { name: 'detcd', setup: (build: PluginBuild) => loadSources(build, hasMatches) },
     ],
+  };
+}
+
+function wrapperOf(url: URL, target: Target, isAsync: boolean): BuildOptions {
+  const expect = target === 'caller' ? 'const __detcdExpect = globalThis.expect;' : '';
+  const require =
+    parametersOf[target] === ''
+      ? `process.getBuiltinModule('module').createRequire(${quoted(url)})`
+      : `__detcdHost.createRequire(${quoted(url)})`;
+  return {
+    banner: {
+      js: `${expect} export default ${isAsync ? 'async ' : ''}function (${parametersOf[target]}) { var require = ${require}; let __detcdExports;`,
+    },
+    footer: { js: 'return __detcdExports; }' },
+  };
+}
+
+const asyncWrapper = {
+  banner: { js: '__detcdExports = (async () => {' },
+  footer: { js: '})(); export {};' },
+};
+
+/**
+ * Returns the options that turn the `code` of a caller with a top-level await into its bundle. That code has
+ * the modules in an async function, which this pass can compile.
+ */
+export function secondPassOptions(file: string, code: string): BuildOptions {
+  const url = pathToFileURL(realpathSync(file));
+  return {
+    stdin: { contents: code, resolveDir: dirname(realpathSync(file)) },
+    platform: 'node',
+    external: ['*'],
+    ignoreAnnotations: true,
+    supported: { 'template-literal': false },
+    sourceRoot: new URL('.', url).href,
+    sourcesContent: false,
+    ...wrapperOf(url, 'caller', false),
   };
 }
 
@@ -77,7 +126,7 @@ export function scenarioOptions(
  * Replaces the functions that declare tests. vitest's other exports, such as `expect`, work without the
  * runner.
  */
-function substituteRunners(build: PluginBuild): void {
+function substituteRunners(build: PluginBuild, target: Target): void {
   const filter = /^(?:vitest|detcd\/vitest|node:test|@jest\/globals)$/;
   build.onResolve({ filter }, async ({ path, resolveDir, pluginData }) => {
     if (pluginData === 'nested') return null;
@@ -87,15 +136,17 @@ function substituteRunners(build: PluginBuild): void {
   });
   build.onResolve({ filter: /^file:/, namespace: runnerNamespace }, () => ({ external: true }));
   build.onLoad({ filter, namespace: runnerNamespace }, ({ path, pluginData: real }) => {
-    const runner = `globalThis[Symbol.for(${quoted(substitutesKey)})]`;
+    const runner =
+      target === 'caller' ? '__detcdRunner' : `globalThis[Symbol.for(${quoted(substitutesKey)})]`;
     // This way, vitest need not be installed where the tests are only loaded.
     if (path === 'detcd/vitest')
       return { contents: `export { simTest, SimTestError } from 'detcd'; ${runner}.useVitest();` };
-    const names = ['describe', 'suite', 'it', 'test', ...hooksAndMocks].join(', ');
+    const url = real === '' ? '' : quoted(pathToFileURL(String(real)));
     const lines = [
-      `export const { ${names} } = ${runner};`,
+      `export const { ${runnerFunctions} } = ${runner};`,
       'export default test;',
-      ...(real === '' ? [] : [`export * from ${quoted(pathToFileURL(String(real)))};`]),
+      url === '' ? '' : `export * from ${url}; import { expect as real } from ${url};`,
+      `export const expect = ${runner}.muted(${url !== '' ? 'real' : target === 'caller' ? '__detcdExpect' : 'undefined'});`,
     ];
     return { contents: lines.join('\n') };
   });
@@ -112,7 +163,10 @@ function leavePackages(build: PluginBuild): void {
 
 function loadSources(build: PluginBuild, hasMatches: boolean): void {
   build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
-    const text = readFileSync(path, 'utf8').replace(/^#!/, '//');
+    const source = readFileSync(path, 'utf8').replace(/^#!/, '//');
+    // Reading the source maps of a large package would take a quarter of the time.
+    const isInstalled = /[\\/]node_modules[\\/]/.test(path);
+    const text = isInstalled ? source.replace(/^\/\/# sourceMappingURL=.*\s*(?![^])/m, '') : source;
     const loader = (/\.[cm]?(tsx?|jsx)$/.exec(path)?.[1] ?? 'js') as Loader;
     return { contents: placeOf(path, text) + resolveComputedImports(path, text, hasMatches), loader };
   });

@@ -32,7 +32,7 @@ function counted(throwsAtMs = Infinity) {
     if (throwsAtMs < Infinity) after(throwsAtMs, () => assert.fail('broken'));
     return {};
   };
-  const app = callback(start, { count: 1 });
+  const app = callback(start, { count: 1, sharesVariables: true });
   return { boots, scenario: { machines: { app }, durationMs: 1000, nemesis: bounce } satisfies Scenario };
 }
 

@@ -23,7 +23,7 @@ const store = (crashes = Infinity, serves = true) =>
       if (starts > 0 && starts <= crashes) throw new Error('the lock file exists');
       return starts === 0 || serves ? server : { onRequest() {} };
     },
-    { count: 1 },
+    { count: 1, sharesVariables: true },
   );
 
 const scenarioWith = (more: Scenario = {}): Scenario => ({

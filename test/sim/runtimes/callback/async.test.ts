@@ -144,7 +144,7 @@ const programs = {
     return {};
   },
   async unbundlable() {
-    await unbundlable(); // unbundlable
+    await unbundlable();
     return {};
   },
 };
@@ -198,6 +198,7 @@ it('a program from a file runs its promises, and those of its packages', { tags:
   expect.soft(logsOf('kinds')).toEqual([`${'AsyncFunction,'.repeat(4)}AsyncGeneratorFunction,Functiontrue`]);
   expect.soft(logsOf('context')).toEqual(['xxxxxxxxx,yyyyyyyyy,undefined']);
   expect.soft(logsOf('handledLater')).toEqual([]);
+  expect.soft(logsOf('unbundlable')).toEqual([]);
   run('exit');
   expect.soft(Math).not.toHaveProperty('ranAfterExit');
   // The second boot sees nothing that the first one has stored, and neither does detcd.
@@ -219,7 +220,6 @@ it('a program from a file runs its promises, and those of its packages', { tags:
     files: 'the program calls writeFile of node:fs',
     command: 'the program calls execSync of node:child_process',
     subtle: 'this creates a promise',
-    unbundlable: 'this creates a promise',
   };
   for (const [name, problem] of Object.entries(refusals))
     expect.soft(() => run(name)).toThrow(`main.mjs:${lineOf(name)}: ${problem}`);
@@ -286,7 +286,7 @@ describe('a program that is passed as an object', () => {
   });
 
   it.each([
-    ['an async function', () => void (async () => await Promise.resolve())(), /creates a promise.*`file`/],
+    ['an async function', () => void (async () => await Promise.resolve())(), /creates a promise/],
     ['fetch', () => void fetch('http://a').catch(() => undefined), /calls fetch.*node\(\)/],
     ['a file', () => stat(import.meta.filename, () => undefined), /real event loop.*node\(\)/],
     ['a key', () => pbkdf2('a', 'b', 1, 8, 'sha256', () => undefined), /real event loop/],
