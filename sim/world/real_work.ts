@@ -28,6 +28,16 @@ export function currentStack(): string {
   return stack;
 }
 
+/** Returns the name of the function of Node's that has started the work, unless the caller's own code has. */
+export function nodeApiIn(stack: string): string | undefined {
+  const frames = stack.split('\n');
+  const afterHooks = frames.slice(
+    frames.findLastIndex((frame) => /node:internal\/\w+_hooks:/.test(frame)) + 1,
+  );
+  const caller = afterHooks.findIndex((frame) => !/node:|<anonymous>\)/.test(frame));
+  return /at (?:Object\.|new )?_?([\w.]+) .*node:/.exec(afterHooks[caller - 1] ?? '')?.[1];
+}
+
 /** Watches the thread until `stop` is called. */
 export class RealWorkWatch {
   readonly stop: () => void;

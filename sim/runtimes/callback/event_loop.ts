@@ -18,7 +18,7 @@ import { readJavaScriptStack } from '../../run/machines/spin.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { activeGlobals, isInRun, type ProcessGlobals, switchGlobals } from '../../world/guard.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { currentStack } from '../../world/real_work.ts';
+import { currentStack, nodeApiIn } from '../../world/real_work.ts';
 import { asyncHelpersKey } from '../standard_globals.ts';
 import { AsyncContext } from './async_context.ts';
 import { installAsyncHelpers } from './async_functions.ts';
@@ -230,6 +230,12 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
       this.whyUncompiled === undefined
         ? ''
         : ` The program's async functions are not compiled, because ${this.whyUncompiled}. Export the scenario from a file of its own, and name that in the test's \`file\` or \`programs\` option, or pass its path to \`run\`.`;
+    const api = nodeApiIn(stack);
+    if (api !== undefined)
+      this.refusal ??= usageError(
+        this.linesOf(stack),
+        `the program calls ${api}, which waits for Node's real event loop.${ifAsync} ${ifAsync === '' ? 'Use' : 'Otherwise, use'} a synchronous function, ${useNode}.`,
+      );
     this.refusal ??= usageError(
       this.linesOf(stack),
       kind === 'promise'

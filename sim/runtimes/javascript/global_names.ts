@@ -11,25 +11,25 @@ function classesOf(lists: Partial<Record<ExportClass, string>>): ReadonlyMap<str
 
 /** A simulated one is either the process's own object, or the thread's with the process's methods. */
 export const listedGlobals = classesOf({
-  pure: `AbortController AggregateError ArrayBuffer BigInt64Array BigUint64Array Boolean CustomEvent
-    DOMException DataView DisposableStack Error EvalError EventTarget Float16Array Float32Array Float64Array
-    Function Infinity Int16Array Int32Array Int8Array Iterator JSON Map NaN Object Proxy QuotaExceededError
-    RangeError ReferenceError Reflect RegExp Set SharedArrayBuffer SuppressedError Symbol SyntaxError
-    TextDecoder TextEncoder TypeError URIError URL URLPattern URLSearchParams Uint16Array Uint32Array
-    Uint8Array Uint8ClampedArray WeakMap WeakSet atob btoa decodeURI decodeURIComponent encodeURI
-    encodeURIComponent escape eval isFinite isNaN parseFloat parseInt structuredClone undefined unescape
-    CloseEvent ErrorEvent FormData Headers MessageEvent Request Response Crypto CryptoKey Navigator SubtleCrypto`,
-  simulated: `AbortSignal Array Atomics BigInt Blob Buffer ByteLengthQueuingStrategy
-    CompressionStream CountQueuingStrategy Date DecompressionStream Event File FinalizationRegistry Intl Math
-    Number Performance PerformanceEntry PerformanceMark PerformanceMeasure PerformanceObserver
-    PerformanceObserverEntryList PerformanceResourceTiming Promise ReadableByteStreamController ReadableStream
-    ReadableStreamBYOBReader ReadableStreamBYOBRequest ReadableStreamDefaultController
-    ReadableStreamDefaultReader String Temporal TextDecoderStream TextEncoderStream TransformStream
-    TransformStreamDefaultController WeakRef WebAssembly WritableStream WritableStreamDefaultController
-    WritableStreamDefaultWriter clearImmediate clearInterval clearTimeout console crypto global globalThis
-    localStorage navigator performance process queueMicrotask setImmediate setInterval setTimeout`,
-  nodeOnly:
-    'AsyncDisposableStack BroadcastChannel MessageChannel MessagePort Storage WebSocket fetch sessionStorage',
+  pure: `AbortController AggregateError ArrayBuffer BigInt64Array BigUint64Array Boolean Crypto CryptoKey
+    CustomEvent DOMException DataView DisposableStack Error EvalError EventTarget Float16Array Float32Array
+    Float64Array Function Infinity Int16Array Int32Array Int8Array Iterator JSON Map NaN Navigator Object
+    Proxy QuotaExceededError RangeError ReferenceError Reflect RegExp Set SharedArrayBuffer SubtleCrypto
+    SuppressedError Symbol SyntaxError TextDecoder TextEncoder TypeError URIError URL URLPattern
+    URLSearchParams Uint16Array Uint32Array Uint8Array Uint8ClampedArray WeakMap WeakSet atob btoa decodeURI
+    decodeURIComponent encodeURI encodeURIComponent escape eval isFinite isNaN parseFloat parseInt
+    structuredClone undefined unescape`,
+  simulated: `AbortSignal Array AsyncDisposableStack Atomics BigInt Blob Buffer ByteLengthQueuingStrategy
+    CloseEvent CompressionStream CountQueuingStrategy Date DecompressionStream ErrorEvent Event File
+    FinalizationRegistry FormData Headers Intl Math MessageEvent Number Performance PerformanceEntry
+    PerformanceMark PerformanceMeasure PerformanceObserver PerformanceObserverEntryList
+    PerformanceResourceTiming Promise ReadableByteStreamController ReadableStream ReadableStreamBYOBReader
+    ReadableStreamBYOBRequest ReadableStreamDefaultController ReadableStreamDefaultReader Request Response
+    String Temporal TextDecoderStream TextEncoderStream TransformStream TransformStreamDefaultController
+    WeakRef WebAssembly WritableStream WritableStreamDefaultController WritableStreamDefaultWriter
+    clearImmediate clearInterval clearTimeout console crypto global globalThis localStorage navigator
+    performance process queueMicrotask setImmediate setInterval setTimeout`,
+  nodeOnly: 'BroadcastChannel MessageChannel MessagePort Storage WebSocket fetch sessionStorage',
 });
 
 /** To look at one of these in the thread loads Node's `fetch`, which must not happen during a program's turn. */

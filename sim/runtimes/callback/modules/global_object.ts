@@ -7,12 +7,12 @@
  * it stored there, or `globalThis.store ??= new Map()` would survive a crash.
  */
 import thread from 'node:process';
-import { withoutGuard } from '../../../world/guard.ts';
 import { createConsole } from '../../javascript/console.ts';
 import { localeOf } from '../../javascript/dates.ts';
 import { globalsOfFetch, listedGlobals } from '../../javascript/global_names.ts';
 import { withoutGc } from '../../javascript/strong_references.ts';
 import { type Boot, defineLazy, type Exports } from './boot.ts';
+import { createDisposableStack } from './disposable_stack.ts';
 import { createProcess } from './process_object.ts';
 import { refusalOfGlobal, refusingFunction } from './refusals.ts';
 
@@ -55,9 +55,11 @@ function makerOf(name: string): Maker | undefined {
   if (kind !== 'simulated') return refusing;
   if (/Stream|QueuingStrategy/.test(name)) return (boot) => boot.builtin('stream/web')[name];
   if (/^performance/i.test(name)) return (boot) => boot.instance('perf_hooks')[name];
+  if (globalsOfFetch.includes(name)) return (boot) => boot.instance('internal/deps/undici/undici')[name];
   if (name === 'Blob' || name === 'File') return (boot) => boot.builtin('buffer')[name];
   if (Object.hasOwn(withoutGc, name)) return () => Reflect.get(withoutGc, name);
   const makers: Record<string, Maker> = {
+    AsyncDisposableStack: createDisposableStack,
     console: consoleOf,
     crypto: (boot) => boot.builtin('crypto')['webcrypto'],
     localStorage: () => undefined,
@@ -95,11 +97,9 @@ export function createGlobal(boot: Boot): object {
     defineLazy(own, key, () => make(boot, key), /^[a-z]/.test(key));
     return false;
   };
-  const read = <Result>(key: string | symbol, from: () => Result): Result =>
-    globalsOfFetch.includes(key as string) ? withoutGuard(from) : from();
   const stored = (key: string | symbol, isDone: boolean): boolean => {
     // The program may also use a stored global as a variable.
-    if (typeof key === 'string' && !makers.has(key) && !globalsOfFetch.includes(key))
+    if (typeof key === 'string' && !makers.has(key))
       boot.loop.properties.set(globalThis, key, {
         enumerable: true,
         get: () => own[key],
@@ -108,13 +108,12 @@ export function createGlobal(boot: Boot): object {
     return isDone;
   };
   const global = new Proxy(own, {
-    get: (_, key, self) =>
-      isInherited(key) ? read(key, () => Reflect.get(globalThis, key)) : Reflect.get(own, key, self),
+    get: (_, key, self) => (isInherited(key) ? Reflect.get(globalThis, key) : Reflect.get(own, key, self)),
     has: (_, key) => key in (isInherited(key) ? globalThis : own),
     ownKeys: () => [...nodeNames.filter(isInherited), ...Reflect.ownKeys(own)],
     getOwnPropertyDescriptor(_, key) {
       if (!isInherited(key)) return Reflect.getOwnPropertyDescriptor(own, key);
-      const descriptor = read(key, () => Reflect.getOwnPropertyDescriptor(globalThis, key));
+      const descriptor = Reflect.getOwnPropertyDescriptor(globalThis, key);
       return descriptor && { ...descriptor, configurable: true };
     },
     set: (_, key, value) => stored(key, Reflect.set(own, key, value)),

@@ -24,7 +24,7 @@ const evaluated = new RegExp(
     'readline(?:/promises)?|stream(?:/(?:consumers|promises|web))?',
     'internal/(?:events|perf|readline|streams|util/parse_args|webstreams)/[\\w-]+',
     'internal/util(?:/(?:debounce|debuglog|throttle|wrapped_function))?',
-    'internal/(?:assert/utils|repl/history)',
+    'internal/(?:assert/utils|deps/undici/undici|repl/history)',
   ].join('|')})$`,
 );
 
@@ -35,14 +35,17 @@ const parameters = [
   'process',
   'internalBinding',
   'primordials',
+  'globalThis',
   helpersVariable,
 ];
 const compiled = new Map<string, ReturnType<typeof compileFunction>>();
 
 function compile(id: string): ReturnType<typeof compileFunction> {
-  return compiled.getOrInsertComputed(id, () =>
-    withoutGuard(() => compileFunction(compileAsync(sourceOf(id)), parameters, { filename: `node:${id}` })),
-  );
+  return compiled.getOrInsertComputed(id, () => {
+    // The inner function lets a file declare its own `globalThis`.
+    const code = `(() => {${withoutGuard(() => compileAsync(sourceOf(id)))}\n})();`;
+    return compileFunction(code, parameters, { filename: `node:${id}` });
+  });
 }
 
 /** Returns Node's private copies of the language's functions, with those of `Promise` taken from a class. */
@@ -66,7 +69,7 @@ function createPrimordials(Promise: PromiseConstructor): Exports {
 }
 
 interface Environment {
-  readonly process: object;
+  readonly global: { readonly process: object };
   readonly primordials: Exports;
   readonly helpers: unknown;
   readonly modules: StandIns;
@@ -86,13 +89,22 @@ class Instances {
   }
 
   readonly require = (id: string): Exports => {
-    const { modules, outer, process, primordials, helpers } = this.environment;
+    const { modules, outer, global, primordials, helpers } = this.environment;
     let module = this.loaded.get(id);
     if (module !== undefined) return module.exports as Exports;
     const given = modules[id]?.() ?? outer(id);
     this.loaded.set(id, (module = { exports: given ?? {} }));
     if (given === undefined)
-      compile(id)(module.exports, this.require, module, process, this.binding, primordials, helpers);
+      compile(id)(
+        module.exports,
+        this.require,
+        module,
+        global.process,
+        this.binding,
+        primordials,
+        global,
+        helpers,
+      );
     return module.exports as Exports;
   };
 
@@ -108,7 +120,9 @@ function sharedBy(Promise: PromiseConstructor) {
   return shared.getOrInsertComputed(Promise, () => {
     const primordials = withoutGuard(() => createPrimordials(Promise));
     const instances = new Instances({
-      process: { platform, versions, features },
+      global: Object.create(globalThis, {
+        process: { value: { platform, versions, features } },
+      }) as typeof globalThis,
       primordials,
       helpers: undefined,
       modules: sharedModules,
@@ -124,7 +138,7 @@ export function instancesOf(boot: Boot): (id: string) => Exports {
   const { Promise } = boot.loop;
   const { primordials, instances } = sharedBy(Promise);
   return new Instances({
-    process: boot.global.process,
+    global: boot.global,
     primordials,
     helpers: Reflect.get(Promise, Symbol.for(asyncHelpersKey)),
     modules: { ...sharedModules, ...modulesOf(boot) },

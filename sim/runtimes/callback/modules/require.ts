@@ -9,16 +9,27 @@ import { fileURLToPath } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { UsageError } from '../../../base/usage_error.ts';
 import { withoutGuard } from '../../../world/guard.ts';
+import { globalsOfFetch } from '../../javascript/global_names.ts';
 import { asyncHelpersKey } from '../../standard_globals.ts';
 import type { Boot } from './boot.ts';
 import { compileAsync, helpersVariable, importVariable } from './compile_async.ts';
+import { whileLoading } from './top_level.ts';
 
 interface LoadedModule {
   exports: unknown;
 }
 
-/** The globals that belong to a boot, and that a file gets as variables. */
-const ownGlobals = ['globalThis', 'global', 'process', 'WebSocket'] as const;
+/** Returns the globals that belong to a boot, and that a file gets as variables. */
+function ownGlobalsIn(text: string): string[] {
+  // To create one of these is expensive.
+  return [
+    'globalThis',
+    'global',
+    'process',
+    ...globalsOfFetch.filter((name) => new RegExp(`\\b${name}\\b`).test(text)),
+  ];
+}
+
 const parameters = ['exports', 'require', 'module', '__filename', '__dirname'];
 const compiled = new Map<
   string,
@@ -32,7 +43,7 @@ function compile(filename: string, text: string): ReturnType<typeof compileFunct
   if (known?.text === text) return known.wrap;
   // The inner function lets the file declare its own `process` or `WebSocket`.
   const code = `return function (${parameters.join(', ')}) {${compileAsync(text.replace(/^#!/, '//'))}\n};`;
-  const wrap = compileFunction(code, [...ownGlobals, helpersVariable, importVariable], { filename });
+  const wrap = compileFunction(code, [...ownGlobalsIn(text), helpersVariable, importVariable], { filename });
   compiled.set(filename, { text, wrap });
   return wrap;
 }
@@ -69,7 +80,11 @@ function evaluate(boot: Boot, filename: string, module: LoadedModule): void {
   const importModule = (name: unknown) =>
     loop.Promise.resolve().then(() => namespaceOf(require(String(name))));
   const helpers: unknown = Reflect.get(loop.Promise, Symbol.for(asyncHelpersKey));
-  const run = wrap(...ownGlobals.map((name) => global[name]), helpers, importModule) as typeof wrap;
+  const run = wrap(
+    ...ownGlobalsIn(text).map((name) => Reflect.get(global, name)),
+    helpers,
+    importModule,
+  ) as typeof wrap;
   Object.assign(module, {
     id: filename,
     filename,
@@ -95,7 +110,7 @@ export function createRequire(boot: Boot, file: string | URL): (name: string) =>
     if (loaded !== undefined) return loaded.exports;
     const module = (cache[filename] = { exports: {} });
     try {
-      evaluate(boot, filename, module);
+      whileLoading(() => evaluate(boot, filename, module));
     } catch (error) {
       Reflect.deleteProperty(cache, filename);
       throw error;

@@ -139,10 +139,6 @@ const programs = {
     execSync('exit 0'); // command
     return {};
   },
-  async subtle() {
-    await crypto.subtle.digest('SHA-256', new Uint8Array(1)).catch(() => {}); // subtle
-    return {};
-  },
   async unbundlable() {
     await unbundlable();
     return {};
@@ -219,7 +215,6 @@ it('a program from a file runs its promises, and those of its packages', { tags:
   const refusals = {
     files: 'the program calls writeFile of node:fs',
     command: 'the program calls execSync of node:child_process',
-    subtle: 'this creates a promise',
   };
   for (const [name, problem] of Object.entries(refusals))
     expect.soft(() => run(name)).toThrow(`main.mjs:${lineOf(name)}: ${problem}`);
@@ -288,8 +283,8 @@ describe('a program that is passed as an object', () => {
   it.each([
     ['an async function', () => void (async () => await Promise.resolve())(), /creates a promise/],
     ['fetch', () => void fetch('http://a').catch(() => undefined), /calls fetch.*node\(\)/],
-    ['a file', () => stat(import.meta.filename, () => undefined), /real event loop.*node\(\)/],
-    ['a key', () => pbkdf2('a', 'b', 1, 8, 'sha256', () => undefined), /real event loop/],
+    ['a file', () => stat(import.meta.filename, () => undefined), /calls stat, .*real event loop.*node\(\)/],
+    ['a key', () => pbkdf2('a', 'b', 1, 8, 'sha256', () => undefined), /calls pbkdf2, .*real event loop/],
     ['zlib', () => gzip('a', () => undefined), /real event loop/],
   ])('is refused with its line if it waits for %s', (_, act, problem) => {
     const { Promise: before } = globalThis;

@@ -112,7 +112,7 @@ import v8 from 'node:v8';`,
 
 const files = {
   'main.mjs': main,
-  'count.cjs': 'exports.count = 0;',
+  'count.cjs': "exports.count = require('node:fs').readFileSync(__dirname + '/native.node').length;",
   'native.node': '',
   'other.mjs': 'export default 1;',
   'writes.cjs': `module.exports = async () => {
@@ -145,7 +145,7 @@ it('each export is allowed or refused, as it is listed', { tags: 'slow' }, () =>
     imported: 'createServer of node:net, .* machine.send',
     unlisted: 'addedLater of node:os',
     unseeded: 'crypto.generatePrime ',
-    esm: 'require\\(\\) of .*other.mjs.* import statement',
+    esm: 'require\\(\\) of the ES module .*other.mjs.* import statement',
   };
   for (const [name, problem] of Object.entries(refusals)) {
     const line = main.split('\n').findIndex((each) => each.endsWith(`// ${name}`)) + 1;

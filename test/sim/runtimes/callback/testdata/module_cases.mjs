@@ -162,6 +162,24 @@ export const cases = {
     const debounced = await util.debounce(() => 'debounced', 2)();
     return [called, values, debounced, util.types.isPromise(sleep(1)), util.styleText('red', 'a'), util.debuglog('none').enabled, util.deprecate(() => 1, 'old').length];
   },
+  disposal: () =>
+    counted(async () => {
+      const [seen, first] = [[], new AsyncDisposableStack()];
+      first.use({ [Symbol.dispose]: () => seen.push('sync') });
+      first.use({ [Symbol.asyncDispose]: async () => seen.push(await 'async') });
+      first.adopt('adopted', (value) => seen.push(value));
+      first.defer(() => Promise.reject(new Error('deferred')));
+      return [await failure(() => first.move().disposeAsync()), seen, first.disposed, (await failure(() => first.use(null)))[0]];
+    }),
+  async bodies() {
+    const request = new Request('http://a/', { method: 'POST', body: new URLSearchParams('a=b') });
+    const copy = Response.json({ a: 1 }).clone();
+    return [[...(await request.formData())], await copy.json(), await consumers.text(new Response('c').body), [...copy.headers]];
+  },
+  async globals() {
+    const stream = new Blob(['a']).stream();
+    return [stream instanceof ReadableStream, globalThis.crypto === webcrypto, process.getBuiltinModule('events') === EventEmitter];
+  },
   async channels() {
     const [seen, traced] = [[], channels.tracingChannel('query')];
     traced.subscribe({ start: () => seen.push('start'), asyncEnd: ({ result }) => seen.push(result) });
