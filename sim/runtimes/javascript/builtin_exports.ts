@@ -62,15 +62,15 @@ const listed: Readonly<Record<string, Partial<Record<ExportClass, string>>>> = {
   constants: { pure: 'defaultCipherList defaultCoreCipherList' },
   crypto: {
     pure: `Certificate Cipheriv Decipheriv Hash Hmac KeyObject Verify X509Certificate argon2Sync
-      checkPrimeSync constants createCipheriv createDecipheriv createHash createHmac createMac
-      createPrivateKey createPublicKey createSecretKey createVerify getCipherInfo getCiphers getCurves getFips
-      getHashes getMacs hash hkdfSync parsePKCS12 pbkdf2Sync privateDecrypt privateEncrypt publicDecrypt
-      scryptSync secureHeapUsed timingSafeEqual`,
-    simulated: `DiffieHellman DiffieHellmanGroup ECDH Sign argon2 checkPrime createDiffieHellman
-      createDiffieHellmanGroup createECDH createSign decapsulate diffieHellman fips generateKey
-      generateKeyPair generateKeyPairSync generateKeySync generatePrime generatePrimeSync getDiffieHellman
-      getRandomValues hkdf pbkdf2 prng pseudoRandomBytes publicEncrypt randomBytes randomFill randomFillSync
-      randomInt randomUUID randomUUIDv7 rng scrypt sign subtle verify webcrypto`,
+      checkPrimeSync constants createMac createPrivateKey createPublicKey createSecretKey createVerify
+      getCipherInfo getCiphers getCurves getFips getHashes getMacs hash hkdfSync parsePKCS12 pbkdf2Sync
+      privateDecrypt privateEncrypt publicDecrypt scryptSync secureHeapUsed timingSafeEqual`,
+    simulated: `DiffieHellman DiffieHellmanGroup ECDH Sign argon2 checkPrime createCipheriv createDecipheriv
+      createDiffieHellman createDiffieHellmanGroup createECDH createHash createHmac createSign decapsulate
+      diffieHellman fips generateKey generateKeyPair generateKeyPairSync generateKeySync generatePrime
+      generatePrimeSync getDiffieHellman getRandomValues hkdf pbkdf2 prng pseudoRandomBytes publicEncrypt
+      randomBytes randomFill randomFillSync randomInt randomUUID randomUUIDv7 rng scrypt sign subtle verify
+      webcrypto`,
     nodeOnly: 'encapsulate',
     refused: 'setEngine setFips',
   },

@@ -1,5 +1,6 @@
 /** `node:crypto` and Web Crypto for a callback program. What is random follows the seed. */
 import crypto from 'node:crypto';
+import type Stream from 'node:stream';
 import { promisify } from 'node:util';
 import {
   type CryptoHost,
@@ -107,11 +108,28 @@ function seedClassesOnUse({ loop }: Boot, host: CryptoHost, exports: Exports): v
     });
 }
 
+/** These streams are instances of the thread's classes, whose iterator would create real promises. */
+function makeStreamsIterable(boot: Boot, exports: Exports): void {
+  const iterator = {
+    value(this: Stream.Readable) {
+      const { PassThrough, pipeline } = boot.builtin('stream') as unknown as typeof Stream;
+      // An error reaches the reader through the copy.
+      return pipeline(this, new PassThrough(), () => undefined)[Symbol.asyncIterator]();
+    },
+  };
+  for (const name of ['createCipheriv', 'createDecipheriv', 'createHash', 'createHmac']) {
+    const create = exports[name] as Callable;
+    exports[name] = (...args: unknown[]) =>
+      Object.defineProperty(create(...args), Symbol.asyncIterator, iterator);
+  }
+}
+
 /** Returns the simulated exports of `node:crypto`, among others. */
 export function createCrypto(boot: Boot): Exports {
   const [host, exports] = [hostOf(boot), { ...realFunctions }];
   seedCryptoFunctions(host, exports);
   seedClassesOnUse(boot, host, exports);
+  makeStreamsIterable(boot, exports);
   for (const name of ['argon2', 'checkPrime', 'hkdf', 'pbkdf2', 'scrypt'])
     deriveCallbackForm(host, exports, name);
   for (const name of ['decapsulate', 'diffieHellman', 'verify'])

@@ -57,7 +57,12 @@ export function createProgramHost(): ProgramHost {
   return {
     builtin: (name) => currentBoot().builtin(name),
     createGlobal: () => currentBoot().global,
-    createRequire: (file) => createRequire(currentBoot(), file),
+    createRequire: (file) =>
+      createRequire(
+        currentBoot(),
+        file,
+        'detcd could not bundle it. Run the program with node(), or import the module by a fixed name if that is computed.',
+      ),
     whileLoading,
     defer,
   };

@@ -60,7 +60,7 @@ function namespaceOf(exports: unknown): object {
   }) as object;
 }
 
-function evaluate(boot: Boot, filename: string, module: LoadedModule): void {
+function evaluate(boot: Boot, filename: string, module: LoadedModule, adviceForEsm: string): void {
   const { loop, global } = boot;
   // A library that only probes for an add-on can catch this.
   if (extname(filename) === '.node')
@@ -74,9 +74,9 @@ function evaluate(boot: Boot, filename: string, module: LoadedModule): void {
     wrap = withoutGuard(() => compile(filename, text));
   } catch (error) {
     if (!/^\s*(?:import|export)\b/m.test(text) && !filename.endsWith('ts')) throw error;
-    throw loop.refuse(`require() of the ES module ${filename}`, 'Load it with an import statement.');
+    throw loop.refuse(`require() of the ES module ${filename}`, adviceForEsm);
   }
-  const require = createRequire(boot, filename);
+  const require = createRequire(boot, filename, adviceForEsm);
   const importModule = (name: unknown) =>
     loop.Promise.resolve().then(() => namespaceOf(require(String(name))));
   const helpers: unknown = Reflect.get(loop.Promise, Symbol.for(asyncHelpersKey));
@@ -97,8 +97,15 @@ function evaluate(boot: Boot, filename: string, module: LoadedModule): void {
   Object.assign(module, { loaded: true });
 }
 
-/** Returns the `require` of the module at `file`, which is an absolute path or a `file:` URL. */
-export function createRequire(boot: Boot, file: string | URL): (name: string) => unknown {
+/**
+ * Returns the `require` of the module at `file`, which is an absolute path or a `file:` URL. It refuses an ES
+ * module, with `adviceForEsm`.
+ */
+export function createRequire(
+  boot: Boot,
+  file: string | URL,
+  adviceForEsm = 'Load it with an import statement.',
+): (name: string) => unknown {
   const real = createRealRequire(file);
   const cache = caches.getOrInsertComputed(boot, () => Object.create(null) as Record<string, LoadedModule>);
   const resolve = (name: string, options?: NodeJS.RequireResolveOptions): string =>
@@ -110,7 +117,7 @@ export function createRequire(boot: Boot, file: string | URL): (name: string) =>
     if (loaded !== undefined) return loaded.exports;
     const module = (cache[filename] = { exports: {} });
     try {
-      whileLoading(() => evaluate(boot, filename, module));
+      whileLoading(() => evaluate(boot, filename, module, adviceForEsm));
     } catch (error) {
       Reflect.deleteProperty(cache, filename);
       throw error;

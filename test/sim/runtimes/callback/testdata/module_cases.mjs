@@ -154,6 +154,8 @@ export const cases = {
       hex(await util.promisify(crypto.pbkdf2)('a', 'b', 1, 8, 'sha256')),
       hex(await util.promisify(crypto.scrypt)('a', 'b', 8, { N: 2 })),
       hex(hash.read()),
+      hex(await consumers.buffer(Readable.from([bytes]).pipe(crypto.createCipheriv('aes-128-cbc', Buffer.alloc(16), Buffer.alloc(16))))),
+      await failure(() => Array.fromAsync(crypto.createDecipheriv('aes-128-cbc', Buffer.alloc(16), Buffer.alloc(16)).end(bytes))),
     ];
   },
   async utilities() {
