@@ -40,6 +40,7 @@ export { UsageError } from '../sim/base/usage_error.ts';
 export { packageOf } from '../sim/host/mounts.ts';
 export { attemptsDefault } from '../sim/search/shrink/shrink.ts';
 export type { FleetResults } from '../sim/trace/summary/results.ts';
+export { isGoalDecided, missedGoal } from '../sim/search/search_verdict.ts';
 export type { SwarmResult } from '../sim/search/swarm.ts';
 export type {
   CampaignRow,

@@ -248,10 +248,13 @@ export class UnpackedBuild {
     );
   }
 
-  swarm(args: readonly string[], options: CommandOptions = {}): Promise<readonly SwarmResult[]> {
+  swarm(args: readonly string[], options: CommandOptions = {}): Promise<SwarmRuns> {
     return this.detcd(
       ['swarm', ...args, '--no-canary'],
-      (out) => readResults(resultsFiles(out)[0] ?? out).results,
+      (out) => {
+        const { results, sessions } = readResults(resultsFiles(out)[0] ?? out);
+        return { results, goalRuns: Math.max(0, ...Object.values(sessions[0]?.goalRuns ?? {})) };
+      },
       options,
     );
   }
@@ -273,6 +276,12 @@ export class UnpackedBuild {
   remove(): Promise<void> {
     return rm(this.folder, { recursive: true, force: true });
   }
+}
+
+/** The runs of a swarm, and the number of seeds from which on it checks the goals. */
+interface SwarmRuns {
+  readonly results: readonly SwarmResult[];
+  readonly goalRuns: number;
 }
 
 interface CommandOptions {

@@ -279,7 +279,8 @@ async function showReport(session: Session): Promise<number | void> {
   const share = (counts: object): string =>
     `${Object.values(counts).filter((count) => count > 0).length} of ${Object.keys(counts).length}`;
   const open = report.failures.filter(({ closedBy }) => closedBy === null).length;
-  const summary = `${plural(open, 'open failure')}${open === 0 && report.outcome !== 'passed' ? ', but the newest campaign is incomplete or checked nothing' : ''}`;
+  const flaw = report.outcome === 'failed' ? 'has missed a goal' : 'is incomplete or checked nothing';
+  const summary = `${plural(open, 'open failure')}${open === 0 && report.outcome !== 'passed' ? `, but the newest campaign ${flaw}` : ''}`;
   const lines = [
     ...statusLines(report),
     `  reached: ${share(report.goals)} goals, ${share(report.failpoints)} armed failpoints`,

@@ -26,6 +26,7 @@ import {
 import type { Build } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
 import { type Database, within } from './database.ts';
+import { missedGoalsAfter } from './goals.ts';
 import { queueName } from './queue_schema.ts';
 import type { Sql } from './sql.ts';
 
@@ -340,6 +341,7 @@ export async function record(
   range: SeedRange,
   machine: string,
   results: readonly Result[],
+  goalRuns = 0,
 ): Promise<void> {
   const [goals, failpoints] = [new Map<string, number>(), new Map<string, number>()];
   const add = (counts: Map<string, number>, name: string, more: number) =>
@@ -374,7 +376,7 @@ export async function record(
     JSON.stringify(Object.fromEntries(failpoints)),
     results.filter(({ passed }) => !passed).length,
   );
-  if (range.mutants === null) await recordVerdict(sql, range, results);
+  if (range.mutants === null) await recordVerdict(sql, range, results, goalRuns);
   await closeFixed(
     sql,
     older.map(({ id }) => id),
@@ -394,6 +396,7 @@ async function recordVerdict(
   sql: Sql,
   { id, scenario }: SeedRange,
   results: readonly Result[],
+  goalRuns: number,
 ): Promise<void> {
   const batch = verdictOf(
     results.map((result) => ({ ...result, scenario })),
@@ -410,6 +413,7 @@ async function recordVerdict(
   const reasons = batch.reasons.filter(
     (reason) => reason.id !== undefined && all[0]?.reasons.some((earlier) => earlier.id === reason.id),
   );
+  reasons.push(...missedGoalsAfter(all.at(-2)?.reasons, { scenario, goalRuns, results }));
   const sum = sumNotes(all);
   // The failures have a table of their own.
   const latest = results.map((result) => ({ ...result, failures: [], knownFailures: [], fingerprint: {} }));

@@ -33,6 +33,7 @@ import {
 } from '../cli/internal.ts';
 import { absencesOf } from './closing.ts';
 import type { Database } from './database.ts';
+import { isDecided } from './goals.ts';
 import type { Sql } from './sql.ts';
 import { countJobs } from './queue.ts';
 
@@ -127,7 +128,11 @@ export function reportOf(db: Database): Promise<FleetReport> {
         order by seeds is null and not stopped desc, c.id desc limit ${limits.campaigns}`);
     const campaigns = campaignRows.map(({ verdicts, ...row }): CampaignRow => {
       const ranges = verdicts.map((json) => migrateResult(JSON.parse(json)) as Omit<TestVerdict, 'outcome'>);
-      return { ...row, ...sumNotes(ranges), reasons: ranges.flatMap(({ reasons }) => reasons) };
+      return {
+        ...row,
+        ...sumNotes(ranges),
+        reasons: ranges.flatMap(({ reasons }) => reasons).filter(isDecided),
+      };
     });
     const failures = await failuresOf(sql);
     // An older campaign counts only through its open failures, because nothing could ever complete it.

@@ -194,10 +194,10 @@ export class FleetWorker {
     if (range.stopped) return nothing;
     const { scenario, flags, mutants } = range;
     const build = await this.build(range.build);
-    const results =
+    const { results, goalRuns } =
       mutants === null
         ? await build.swarm([scenario, ...flags, `--from=${from}`, `--seeds=${count}`], range)
-        : [await tryMutant(build, range, from)];
+        : { results: [await tryMutant(build, range, from)], goalRuns: 0 };
     if (results.length !== count)
       throw new Error(
         `${scenario}: the build was given ${count} seeds to run, but returned ${results.length} results`,
@@ -208,7 +208,7 @@ export class FleetWorker {
         ? `${scenario} ${from} to ${from + count - 1}: ${failed === 0 ? 'passed' : `${failed} failed`}`
         : `${mutants[from]}: ${failed === 0 ? 'not found' : 'found'}`,
     );
-    return (sql) => record(this.db, sql, range, this.settings.machine, results);
+    return (sql) => record(this.db, sql, range, this.settings.machine, results, goalRuns);
   }
 
   // --- failures
@@ -241,7 +241,10 @@ export class FleetWorker {
     const { scenario, flags } = range;
     const build = await this.build(id);
     const shows = async (seeds: number): Promise<boolean> => {
-      const results = await build.swarm([scenario, ...flags, `--from=${seed}`, `--seeds=${seeds}`], range);
+      const { results } = await build.swarm(
+        [scenario, ...flags, `--from=${seed}`, `--seeds=${seeds}`],
+        range,
+      );
       return results.some(({ failures }) => failures.some((each) => storable(each.signature) === signature));
     };
     try {
@@ -328,7 +331,7 @@ async function tryMutant(
   { scenarios, flags, knownFailures = null, seeds }: SeedRange,
   mutant: number,
 ): Promise<Result> {
-  const runs = await build.swarm(
+  const { results: runs } = await build.swarm(
     [...scenarios, ...flags, `--seeds=${seeds}`, '--stop-on-failure', '--run-limit=1m'],
     { env: { DETCD_MUTANT: String(mutant) }, knownFailures },
   );

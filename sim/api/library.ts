@@ -37,6 +37,7 @@ import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
 import { loadingRunner } from '../testing/runners.ts';
 import { asLibraryCall, type LibraryCall } from '../load/library_calls.ts';
+import { searchLoaded, type SearchOptions, type SearchResult } from '../testing/library_search.ts';
 import { divergenceOf } from '../explain/explain.ts';
 import { explained, explainedShrunk } from '../report/explained_run.ts';
 import { formatMarkdown, formatText } from '../report/failure_document.ts';
@@ -62,7 +63,13 @@ export type { RedisReply, RedisState } from '../services/redis/queries.ts';
 export { redis } from '../services/redis/service.ts';
 export * from './browser.ts';
 export type { SimTest, SimTestFunction } from '../testing/sim_test.ts';
-export { search, type SearchOptions, type SearchPlan, type SearchResult, type SeedResult } from './search.ts';
+export type {
+  SearchOptions,
+  SearchPlan,
+  SearchResult,
+  SearchVerdict,
+  SeedResult,
+} from '../testing/library_search.ts';
 // With `declaration` set, TypeScript must name the type of an exported scenario. It finds the names only in
 // entry points that it has loaded.
 export type {} from '../../scenarios/api.ts'; // oxlint-disable-line unicorn/require-module-specifiers
@@ -206,6 +213,29 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
     const { file } = examineRun(request, finished, { isRepeated: false });
     return resultOf(withVacuityCheck(file), request, {});
   });
+}
+
+/**
+ * Runs seeds until one fails, and returns the verdict that `simTest` and `detcd swarm` give for them. It does
+ * not shrink or store a failure, and writes no report. `scenario` is as for `run`. If it names a test, as
+ * `FILE#NAME`, that test's stored failures come first. A scenario that is passed as an object runs on one
+ * core. Rejects with UsageError if the scenario or an option is invalid.
+ *
+ * @example
+ * import { search } from 'detcd';
+ *
+ * const { verdict, failures } = await search('./lock.ts', { seeds: 50 });
+ * console.log(verdict.outcome, failures[0]?.seed);
+ */
+export function search<
+  Of extends Machines = DefaultMachines,
+  Primary extends string = string,
+  Input = unknown,
+>(scenario: ScenarioInput<Of, Primary, Input>, options: SearchOptions = {}): Promise<SearchResult> {
+  const address = typeof scenario === 'string' ? scenario : undefined;
+  return asLibraryCall(search, scenario, async (call) =>
+    searchLoaded(loader.loadArgument(scenario, call), address, options),
+  );
 }
 
 /**

@@ -23,7 +23,7 @@ import type { RunSettings } from './worker_pool.ts';
 export interface StoredFailures {
   readonly seeds: readonly string[];
   /** Replays those of a seed that has passed, and returns the first run that fails. */
-  replay(seeded: LoadedRequest): RunRequest | undefined;
+  readonly replay: (seeded: LoadedRequest) => RunRequest | undefined;
   /** Returns a reason for each one that could not be tried. */
   findUntried(): StructuredMessage[];
   /** The passing runs of the replays that count for the verdict. */

@@ -12,10 +12,22 @@ export type GoalRuns = Readonly<Record<string, number>>;
  */
 export const goalRunsDefault = { ofUser: 10, builtIn: 30 };
 
-/** Returns the goals of a scenario that fail the search. With a limit of 1, a single fault suffices too. */
+/** Whether a goal that so many seeds have missed is a failure. For a limit of 1, a single fault suffices too. */
+export const isGoalDecided = (seeds: number, goalRuns = 0): boolean =>
+  goalRuns > 0 && Math.max(1, seeds) >= goalRuns;
+
+/** Returns the reason for a goal that no run has reached. */
+export function missedGoal(scenario: string, goal: string, runs: number): Reason {
+  const fields = { scenario, runs, goal };
+  return {
+    ...msg('swarm/goal-missed', '{scenario} never reached this goal in {runs} runs: {goal}', fields),
+    outcome: 'failed',
+  };
+}
+
+/** Returns the goals of a scenario that fail the search. */
 export function failedGoals({ scenario, seeds, goals }: ScenarioTally, goalRuns: GoalRuns): GoalTally[] {
-  const needed = goalRuns[scenario] ?? 0;
-  if (needed === 0 || Math.max(1, seeds) < needed) return [];
+  if (!isGoalDecided(seeds, goalRuns[scenario])) return [];
   return goals.filter(({ reached, isOptional }) => reached === 0 && isOptional !== true);
 }
 
@@ -25,13 +37,7 @@ export function failureReasons(
   goalRuns: GoalRuns,
 ): Reason[] {
   const reasons: StructuredMessage[] = scenarios.flatMap((each) =>
-    failedGoals(each, goalRuns).map(({ goal }) =>
-      msg('swarm/goal-missed', '{scenario} never reached this goal in {runs} runs: {goal}', {
-        scenario: each.scenario,
-        runs: each.runs,
-        goal,
-      }),
-    ),
+    failedGoals(each, goalRuns).map(({ goal }) => missedGoal(each.scenario, goal, each.runs)),
   );
   if (canary.runs > 0 && canary.found === 0)
     reasons.push(

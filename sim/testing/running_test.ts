@@ -446,7 +446,7 @@ class RunningTest {
     let lastMs = performance.now();
     return {
       attempts,
-      parallel: (search) => this.scheduler.workers.shrinker(request, search, attempts),
+      parallel: (shrinking) => this.scheduler.workers.shrinker(request, shrinking, attempts),
       onStart: () =>
         this.progress.update(`${attempts === 0 ? 'explaining' : 'shrinking'} seed ${request.seed}`),
       onRun: ({ tried }) => {

@@ -4,6 +4,7 @@ import { namesTestFile, parseTestPath, selectTest, testsIn } from '../load/test_
 import type { StoredFailures, Subject } from '../pool/search_plan.ts';
 import type { RunSettings } from '../pool/worker_pool.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
+import { isExportedTest } from './exported_test.ts';
 import { ScriptGuard } from './script_guard.ts';
 import { FailureStore } from './stored_failures.ts';
 
@@ -41,5 +42,8 @@ export function subjectOf(scenario: LoadedScenario, address: string, settings: R
   const store = new FailureStore(file, fullName);
   store.check({ ...settings, scenario });
   const stored = storedFailuresOf(store, new ScriptGuard(fullName, file, store));
-  return { scenario, address, stored, goals: options['goals'] as boolean | undefined };
+  // The script of an exported test is a stored failure of its first seed.
+  const first = isExportedTest(fullName, file) ? [String((options['from'] as number | undefined) ?? 1)] : [];
+  const seeds = [...new Set([...stored.seeds, ...first])];
+  return { scenario, address, stored: { ...stored, seeds }, goals: options['goals'] as boolean | undefined };
 }

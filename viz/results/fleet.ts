@@ -23,7 +23,9 @@ export function fleetSections({ campaigns, failures }: FleetReport, address: str
     `${formatCount(failed)}${isMutants ? t` found` : ''}`,
   ]);
   const [newest] = campaigns.toSorted((a, b) => b.id - a.id);
-  const reasons = (newest?.reasons ?? []).map((each) => h('p', {}, `${each.id}: ${translatedMessage(each)}`));
+  const reasons = (newest?.reasons ?? []).map((each) =>
+    h('p', {}, [each.id ?? [], translatedMessage(each)].flat().join(': ')),
+  );
   return [
     section(t`Findings`, '', [
       ...cards(true),

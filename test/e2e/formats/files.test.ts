@@ -162,7 +162,10 @@ it.each(fixturesNamed(fixtureNames.results))(
   (fixture) => {
     const [session, ...runs] = linesOf(fixtureText(fixture));
     const { sessions, results } = readResults(fixturePath(fixture));
-    expect(sessions).toMatchObject([{ ...session, version: expect.any(Number) }]);
+    // Before version 4, one limit applied to the goals of all scenarios.
+    const limit = session?.['goalRuns'];
+    const goalRuns = typeof limit === 'number' ? { [results[0]?.scenario ?? '']: limit } : limit;
+    expect(sessions).toMatchObject([{ ...session, version: expect.any(Number), goalRuns }]);
     // The tests below compare the fields that are migrated.
     const kept = runs.map(({ kind: _kind, activity: _activity, service: _service, ...run }) => run);
     expect(

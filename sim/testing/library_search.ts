@@ -1,21 +1,15 @@
-/** `search` of the `detcd` entry point: it checks its options, and returns the result as plain data. */
-import * as z from 'zod';
-import { builtInScenarios } from '../../scenarios/catalogue.ts';
+/** The library's `search`: it checks its options, and returns the result as plain data. */
 import { checkInput } from '../base/input.ts';
-import { asLibraryCall, type LibraryCall } from '../load/library_calls.ts';
-import { ScenarioLoader } from '../load/loader.ts';
+import type { StructuredMessage } from '../base/message.ts';
+import type { LoadedScenario } from '../load/loader.ts';
 import type { RunOverrides } from '../load/run_overrides.ts';
-import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { OrderedScheduler } from '../pool/ordered_scheduler.ts';
 import { search as searchSubjects } from '../pool/search.ts';
 import { SeedOutput } from '../pool/seed_console.ts';
-import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import type { SwarmResult } from '../search/swarm.ts';
-import { withUpstream } from '../services/etcd/upstream/service.ts';
-import { optionsSchema, type SimTestOptions } from '../testing/options.ts';
-import { prepareScenario, subjectOf } from '../testing/test_subject.ts';
+import { optionsSchema, type SimTestOptions } from './options.ts';
+import { prepareScenario, subjectOf } from './test_subject.ts';
 import type { RunWarning } from '../trace/run_info.ts';
-import type { Outcome, Reason } from '../trace/summary/outcome.ts';
 import type { Violation } from '../trace/violation.ts';
 
 /** Options of `search`. Each has the meaning and the default that it has in `simTest`. */
@@ -28,14 +22,22 @@ export interface SearchOptions
 export interface SearchResult {
   /** Whether the verdict's outcome is `passed`. */
   readonly passed: boolean;
-  /** The outcome, and its reasons. A pass has none, and otherwise the first one has caused the outcome. */
-  readonly verdict: { readonly outcome: Outcome; readonly reasons: readonly Reason[] };
+  /** The verdict on all runs. */
+  readonly verdict: SearchVerdict;
   /** The runs that it set out to make. */
   readonly plan: SearchPlan;
   /** The runs that it made, in order. Only the last one can have failed. */
   readonly results: readonly SeedResult[];
   /** The results that did not pass. Each was repeated: if that differed, it has `run/deterministic`. */
   readonly failures: readonly SeedResult[];
+}
+
+/** The verdict of a search. */
+export interface SearchVerdict {
+  /** `usage` and `internal` mean that a run threw, because of invalid input or of another error. */
+  readonly outcome: 'passed' | 'failed' | 'inconclusive' | 'usage' | 'internal';
+  /** The reasons why it has not passed, such as a missed goal. The first one has caused the outcome. */
+  readonly reasons: readonly StructuredMessage[];
 }
 
 /** The runs of a search, in the order of these fields. */
@@ -54,8 +56,8 @@ export interface SearchPlan {
 export interface SeedResult {
   /** The seed, such as `7` or `1f7`. */
   readonly seed: string;
-  /** `usage` and `internal` mean that the run threw. */
-  readonly outcome: Outcome;
+  /** The run's own outcome. */
+  readonly outcome: SearchVerdict['outcome'];
   /** The hash of its events, or null if it threw or is not deterministic. */
   readonly digest: string | null;
   /** The `sometimes` goals that it reached. */
@@ -66,51 +68,26 @@ export interface SeedResult {
   readonly violations: readonly Violation[];
 }
 
-const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
-const {
-  file: _1,
-  programs: _2,
-  timeoutMs: _3,
-  shrinkAttempts: _4,
-  finds: _5,
-  ...shape
-} = optionsSchema.shape;
-const searchOptionsSchema = z.strictObject(shape);
+const searchOptionsSchema = optionsSchema.omit({
+  file: true,
+  programs: true,
+  timeoutMs: true,
+  shrinkAttempts: true,
+  finds: true,
+});
 
-/**
- * Runs seeds until one fails, and returns the verdict that `simTest` and `detcd swarm` give for them. It does
- * not shrink or store a failure, and writes no report. `scenario` is as for `run`. If it names a test, as
- * `FILE#NAME`, that test's stored failures come first. A scenario that is passed as an object runs on one
- * core. Rejects with UsageError if the scenario or an option is invalid.
- *
- * @example
- * import { search } from 'detcd';
- *
- * const { verdict, failures } = await search('./lock.ts', { seeds: 50 });
- * console.log(verdict.outcome, failures[0]?.seed);
- */
-export function search<
-  Of extends Machines = DefaultMachines,
-  Primary extends string = string,
-  Input = unknown,
->(scenario: string | Scenario<Of, Primary, Input>, options: SearchOptions = {}): Promise<SearchResult> {
-  return asLibraryCall(search, scenario, async (call) => searchFor(call, scenario, options));
-}
-
-async function searchFor(
-  call: LibraryCall,
-  scenario: unknown,
+/** Searches a scenario that was loaded from `address`, or else from an object. Rejects with UsageError. */
+export async function searchLoaded(
+  loaded: LoadedScenario,
+  address: string | undefined,
   options: SearchOptions,
 ): Promise<SearchResult> {
   checkInput(searchOptionsSchema, options, 'search() options');
   const { seeds, timeMs, from, singleFaults, goals, jobs, ...overrides } = options;
   const settings = { ...overrides, bugs: overrides.bugs ?? [] };
-  const isNamed = typeof scenario === 'string';
-  const loaded = loader.loadArgument(scenario, call);
   prepareScenario(loaded, settings);
-  const subject = isNamed
-    ? subjectOf(loaded, scenario, settings)
-    : { scenario: loaded, address: loaded.name };
+  const subject =
+    address === undefined ? { scenario: loaded, address: loaded.name } : subjectOf(loaded, address, settings);
   const scheduler = new OrderedScheduler({
     scenario: loaded,
     settings,
