@@ -1,8 +1,8 @@
-/** What `node:os` and `node:v8` report. Every machine is the same small Linux host. */
+/** The results of `node:os` and `node:v8`. Every machine is the same small Linux host. */
 import v8 from 'node:v8';
 import { addressOf } from '../../world/dns.ts';
 
-/** What differs between the machines and their processes. */
+/** The facts that differ between machines, and between their processes. */
 export interface MachineFacts {
   readonly name: () => string;
   /** The machine's number in the simulation. */

@@ -21,7 +21,7 @@ port.on('message', async ([receiver, method, args]) => {
   Atomics.notify(isDone, 0);
 });`;
 
-/** The slowest call, a large RSA key, takes seconds. So this only ends the wait for a thread that has died. */
+/** The slowest call, a large RSA key, takes seconds. This ends the wait for a thread that has died. */
 const waitMsMax = 300_000;
 let helper: { readonly port: MessagePort; readonly isDone: Int32Array } | undefined;
 

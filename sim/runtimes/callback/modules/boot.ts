@@ -1,4 +1,4 @@
-/** What the modules of one boot of a callback program are made from. */
+/** One boot of a callback program, and the helpers from which its modules are made. */
 import thread from 'node:process';
 import { withoutGuard } from '../../../world/guard.ts';
 import type { BufferMemory } from '../../javascript/buffers.ts';

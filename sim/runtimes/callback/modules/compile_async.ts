@@ -3,7 +3,8 @@
  * serves the code that a boot loads outside its bundle: Node's own sources, and what `createRequire` loads.
  * The bundler would need a child process and a second of CPU time for each of those.
  *
- *     async (a, b = 1) => await a   ->   (_0, ..._) => __detcd.__async(this, [_0, ..._], function* (a, b = 1) { return (yield a) })
+ *     async function f(a) { await a; }
+ *     ->  function f(_0) { return __detcd.__async(this, arguments, function* (a) { yield a; }); }
  *
  * Each line keeps its number. A function that cannot be compiled stays as it is, so a call of it is refused.
  */

@@ -47,7 +47,7 @@ function hostOf(boot: Boot): CryptoHost {
   };
 }
 
-/** Libraries hash many small values, for which the round trip to the helper thread costs ten times as much. */
+/** Libraries hash many small values, which would cost ten times as much in the helper thread. */
 function digestAtOnce(algorithm: unknown, data: unknown): ArrayBuffer | undefined {
   const name: unknown = typeof algorithm === 'string' ? algorithm : Reflect.get(Object(algorithm), 'name');
   const isPlain = data instanceof Uint8Array && data.buffer instanceof ArrayBuffer && !data.buffer.resizable;
@@ -86,7 +86,7 @@ function createWebCrypto(boot: Boot, host: CryptoHost): Exports {
   return webcrypto;
 }
 
-/** The classes are the thread's, so their methods are swapped at each turn. That starts with their first use. */
+/** The classes are the thread's, so their methods are swapped at each turn, from their first use on. */
 function seedClassesOnUse({ loop }: Boot, host: CryptoHost, exports: Exports): void {
   let isSeeded = false;
   const seed = (): void => {
