@@ -78,7 +78,7 @@ class CallerEvaluation {
       this.setUp(test);
       this.step(() => test.body(...(test.row ?? [{ expect: inert }])));
     }
-    this.isEvaluating = false;
+    this.isEvaluating = this.loop.isMuted = false;
     if (this.problem !== undefined) throw this.problem;
     if (collection.mock !== undefined)
       throw new UsageError(`it uses \`${collection.mock}\`, which only its test runner can execute`);
@@ -111,6 +111,8 @@ class CallerEvaluation {
     const { target } = this;
     if (typeof target === 'string') return inert;
     const repeat = this.earlier.pop();
+    // What the caller prints about its earlier runs must not change this one.
+    this.loop.isMuted = true;
     if (repeat !== undefined) return repeat();
     if (this.scenario === undefined && this.isTrial && placeOfCall(called) !== target.place)
       this.problem = new UsageError('its code made other calls than before');

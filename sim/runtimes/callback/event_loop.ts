@@ -83,6 +83,8 @@ export class EventLoop implements ProcessGlobals, GlobalsHost {
   /** Its globals and Node's modules (modules/boot.ts), once it has used any. A browser has none. */
   boot: object | undefined;
   handlers: ProcessHandlers | undefined;
+  /** Whether its console prints nothing, because a boot is only repeating its caller's code. */
+  isMuted = false;
   /** Why the program's `async` functions have not been compiled, if that is known. */
   whyUncompiled: string | undefined;
   private readonly storms: StormGuard;

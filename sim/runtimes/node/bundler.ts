@@ -40,6 +40,8 @@ export type BundleResult =
       readonly inputs: readonly string[];
       /** Whether one of them was saved during the build, so that the code may be out of date. */
       readonly isStale: boolean;
+      /** The bundle of its callback programs, if it seems to have any. That spares a second child process. */
+      readonly programs?: readonly [BundleRequest, BundleResult];
     }
   | {
       readonly error: string;
@@ -51,13 +53,23 @@ const main = fileURLToPath(new URL('dist/program/bundler.js', packageRoot));
 
 /** Bundles a module with its imports, and blocks until that is done. The result is cached on disk. */
 export function bundle(request: BundleRequest): BundleResult {
+  return cachedBundle(request, () => {
+    const result = withoutWatchdog(() => runBundler(request));
+    if ('error' in result) return result;
+    const { programs, ...own } = result;
+    if (programs !== undefined) cachedBundle(programs[0], () => programs[1]);
+    return own;
+  });
+}
+
+function cachedBundle(request: BundleRequest, build: () => BundleResult): BundleResult {
   const { version } = createRequire(import.meta.url)('esbuild-wasm/package.json') as {
     readonly version: string;
   };
   return cachedOnDisk(
     [request, tsconfigKeyOf(request.file), version, versions.node, readFileSync(main, 'utf8')],
     () => {
-      const result = withoutWatchdog(() => runBundler(request));
+      const result = build();
       return { result, hash: hashOfInputs(result) };
     },
     ({ result, hash }) => 'code' in result && !result.isStale && hash === hashOfInputs(result),

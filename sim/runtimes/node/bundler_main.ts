@@ -19,6 +19,21 @@ import {
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
 
+/** Returns a function of `fs` that calls back at once. Go waits for each call, so a thread would only cost time. */
+function atOnce(name: string): (...args: unknown[]) => void {
+  const call = Reflect.get(fs, `${name}Sync`) as (...args: unknown[]) => unknown;
+  return (...args) => {
+    const callback = args.pop() as (error: unknown, result?: unknown) => void;
+    let result: unknown;
+    try {
+      result = call(...args);
+    } catch (error) {
+      return callback(error);
+    }
+    callback(null, result);
+  };
+}
+
 /**
  * Starts esbuild's WebAssembly build in this process. It uses esbuild's browser entry point, because the Node
  * entry point would spawn another `node` without the `--liftoff-only` flag. Go's runtime looks for its file
@@ -28,6 +43,9 @@ async function startEsbuild(): Promise<typeof Esbuild> {
   const require = createRequire(import.meta.url);
   const goFs = {
     ...fs,
+    ...Object.fromEntries(
+      ['open', 'close', 'stat', 'lstat', 'fstat', 'readdir'].map((name) => [name, atOnce(name)]),
+    ),
     write(
       fd: number,
       bytes: Uint8Array,
@@ -39,7 +57,8 @@ async function startEsbuild(): Promise<typeof Esbuild> {
   // esbuild overwrites `fs.writeSync` and `fs.read` to exchange messages with its Go runtime. Send only reads
   // of stdin to esbuild's version of `read`, so that reads of real files still work.
   let readStdin = fs.read;
-  const read = (...args: Parameters<typeof fs.read>): void => (args[0] === 0 ? readStdin : fs.read)(...args);
+  const read = (...args: Parameters<typeof fs.read>): void =>
+    (args[0] === 0 ? readStdin : atOnce('read'))(...args);
   Object.defineProperty(goFs, 'read', {
     get: () => read,
     set(replacement: typeof fs.read) {
@@ -136,7 +155,7 @@ async function build(request: BundleRequest, attempt: BundleAttempt): Promise<Bu
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;
     // esbuild's error is its only report of a top-level await.
-    if (isTestFile && !attempt.isAsync && first.text.startsWith('Top-level await'))
+    if (isTestFile(request) && !attempt.isAsync && first.text.startsWith('Top-level await'))
       return build(request, { ...attempt, isAsync: true });
     // A file that a computed `import()` matches may be one that the test never loads.
     if (attempt.hasMatches) return build(request, { ...attempt, hasMatches: false });
@@ -148,9 +167,23 @@ async function build(request: BundleRequest, attempt: BundleAttempt): Promise<Bu
   }
 }
 
+const isTestFile = ({ target }: BundleRequest): boolean => target === 'test' || target === 'caller';
+
+async function buildWithPrograms(request: BundleRequest): Promise<BundleResult> {
+  const result = await build(request, {
+    isAsync: false,
+    hasMatches: isTestFile(request),
+    failedPackages: [],
+  });
+  const target = request.target === 'node' ? 'program' : request.target === 'test' ? 'caller' : undefined;
+  if (target === undefined || 'error' in result || !/^import \{[^}]*\bcallback\b/m.test(result.code))
+    return result;
+  const programs = { file: request.file, target } as const;
+  return { ...result, programs: [programs, await buildWithPrograms(programs)] };
+}
+
 const request = (await json(process.stdin)) as BundleRequest;
-const isTestFile = request.target === 'test' || request.target === 'caller';
 const esbuild = await startEsbuild();
-const result = await build(request, { isAsync: false, hasMatches: isTestFile, failedPackages: [] });
+const result = await buildWithPrograms(request);
 // Exit explicitly, because the timers of esbuild's Go runtime would keep the process alive.
 process.stdout.end(JSON.stringify(result), () => process.exit());

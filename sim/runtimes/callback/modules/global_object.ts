@@ -31,7 +31,10 @@ function consoleOf(boot: Boot): object {
     stdout: streamOf('stdout'),
     stderr: streamOf('stderr'),
     uptimeMs: functions['performance.now'] as () => number,
-    log: (level, text, fields) => (host.checkRunning(), host.log(text, { level, fields })),
+    log(level, text, fields) {
+      host.checkRunning();
+      if (!boot.loop.isMuted) host.log(text, { level, fields });
+    },
   });
   return Object.assign(console, methods);
 }

@@ -94,7 +94,10 @@ function createOutput(boot: Boot, fd: number, level: LogLevel): Writable {
   const [lines, decoder] = [new LineSplitter((line) => host.log(line, { level })), new StringDecoder()];
   host.onEnd(() => lines.flush());
   const Stream = boot.builtin('stream')['Writable'] as typeof Writable;
-  return outputOf(Stream, fd, (bytes) => (host.checkRunning(), lines.write(decoder.write(bytes))));
+  return outputOf(Stream, fd, (bytes) => {
+    host.checkRunning();
+    if (!boot.loop.isMuted) lines.write(decoder.write(bytes));
+  });
 }
 
 /** Like Node's, it emits the warning in the next tick, and prints it. */
