@@ -93,8 +93,8 @@ export function activeGlobals(): ProcessGlobals | null {
 }
 
 /**
- * Registers the changes to the host's globals that its processes need. `seal` is called when the first process
- * of a run starts, and its result when the run ends.
+ * Registers the changes to the host's globals that its processes need. `seal` is called when the first
+ * process of a run starts, and its result when the run ends.
  */
 export function sealProcesses(seal: () => () => void): void {
   state.seal = seal;

@@ -3,7 +3,7 @@ import { Console } from 'node:console';
 import { formatWithOptions } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 
-/** What a console needs of its process. */
+/** The parts of a process that its console needs. */
 export interface ConsoleHost {
   /** Methods such as `table` write to these. */
   readonly stdout: NodeJS.WritableStream;

@@ -32,7 +32,9 @@ export const listedGlobals = classesOf({
   nodeOnly: 'BroadcastChannel MessageChannel MessagePort Storage WebSocket fetch sessionStorage',
 });
 
-/** To look at one of these in the thread loads Node's `fetch`, which must not happen during a program's turn. */
+/**
+ * To look at one of these in the thread loads Node's `fetch`, which must not happen during a program's turn.
+ */
 export const globalsOfFetch: readonly string[] =
   'CloseEvent ErrorEvent FormData Headers MessageEvent Request Response WebSocket'.split(' ');
 

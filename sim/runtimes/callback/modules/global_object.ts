@@ -1,7 +1,7 @@
 /**
- * The `globalThis` of one boot of a callback program. It reads the listed globals from the thread, has its own
- * instances of those that belong to a process, and keeps what the program stores. So that state ends with the
- * process, and no other machine sees it.
+ * The `globalThis` of one boot of a callback program. It reads the listed globals from the thread, has its
+ * own instances of those that belong to a process, and keeps what the program stores. So that state ends with
+ * the process, and no other machine sees it.
  *
  * The scenario's file was also evaluated outside any process, with the real object. A boot does not see what
  * it stored there, or `globalThis.store ??= new Map()` would survive a crash.
@@ -83,7 +83,10 @@ const makers = new Map(
   nodeNames.flatMap((name) => (makerOf(name) ? [[name, makerOf(name) as Maker] as const] : [])),
 );
 
-/** The variables of the thread that must lead to the running boot's own. The bundler rewrites those of `fetch`. */
+/**
+ * The variables of the thread that must lead to the running boot's own. The bundler rewrites those of
+ * `fetch`.
+ */
 export const ownGlobalNames: readonly string[] = [...makers.keys()].filter(
   (name) => !globalsOfFetch.includes(name),
 );

@@ -51,7 +51,9 @@ function currentBoot(): Boot {
   );
 }
 
-/** Creates the host, and gives every callback program of this thread its own globals, even without a bundle. */
+/**
+ * Creates the host, and gives every callback program of this thread its own globals, even without a bundle.
+ */
 export function createProgramHost(): ProgramHost {
   sealProcesses(() => redirectGlobals(findBoot));
   return {

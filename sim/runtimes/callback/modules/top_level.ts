@@ -1,6 +1,6 @@
 /**
- * The top level of the modules that a boot evaluates. It must arrive where the scenario's load did, so it gets
- * what that load got:
+ * The top level of the modules that a boot evaluates. It must arrive where the scenario's load did, so it
+ * gets what that load got:
  *
  * - Any module gets the results of its synchronous calls of `node:fs` and `node:child_process`.
  * - A module that imports detcd configures the scenario, as in `callback(process.env.BUG ? broken : fixed)`.
@@ -70,7 +70,9 @@ const onHost = (argument: unknown): unknown =>
 /** In a container, the project may really be there. */
 const isInRealHome = (): boolean => `${thread.cwd()}/`.startsWith(`${home}/`);
 
-/** Makes a call that only the top level may make, or returns undefined. `id` is that of one of Node's modules. */
+/**
+ * Makes a call that only the top level may make, or returns undefined. `id` is that of one of Node's modules.
+ */
 export function callOfTopLevel(
   id: string,
   name: string,

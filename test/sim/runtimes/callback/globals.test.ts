@@ -142,8 +142,8 @@ it("a program that shares its variables has its own process and console too, and
     process,
     performance,
     Date,
-    Date.prototype.getHours,
-    Buffer.from,
+    Reflect.get(Date.prototype, 'getHours'),
+    Reflect.get(Buffer, 'from'),
     Intl.Collator,
   ];
   const before = describeThread();
