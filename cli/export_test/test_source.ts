@@ -5,6 +5,7 @@
 import type * as Babel from '@babel/parser';
 import { literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
+import type { TestForm } from '../../sim/load/test_collection.ts';
 import { ownFileHint } from '../../sim/load/test_file.ts';
 import { babelParser } from '../../sim/runtimes/node/babel_parser.ts';
 import { nemesisMethod } from '../../sim/search/stored/nemesis_script.ts';
@@ -28,6 +29,7 @@ export interface OriginalTest {
   readonly isOnlyTest: boolean;
   /** The values of its options. */
   readonly options: Readonly<Record<string, unknown>>;
+  readonly table?: TestForm['table'] | undefined;
 }
 
 type Program = ReturnType<typeof Babel.parse>['program'];
@@ -39,6 +41,12 @@ interface SyntaxNode {
   readonly start?: number | null;
   readonly end?: number | null;
   readonly leadingComments?: readonly SyntaxNode[] | null;
+}
+
+/** The source of a field, or of a spread, which has no key. */
+interface Field {
+  readonly key?: string;
+  readonly text: string;
 }
 
 type Edit = readonly [start: number, end: number, text: string];
@@ -56,12 +64,18 @@ const searchFields = [
   'file',
 ];
 
+/** The sources of a table with one row, and of the parameters that take that row. */
+interface TableRow {
+  readonly rows: string;
+  readonly parameters: string;
+}
+
 /** Returns the call of `simTest`, with `inherited` fields before those of `parts`. */
 export function testCall(
   inherited: readonly string[],
   parts: TestParts,
   indent = '',
-  callee = 'simTest',
+  row?: TableRow,
 ): string {
   const fields = [
     ...[...inherited, ...parts.fields].map((field) => `${field},`),
@@ -70,15 +84,17 @@ export function testCall(
   return [
     // The comment quotes a stored failure, in which a line break must not start code.
     ...parts.comment.flatMap((text) => text.split(/[\n\r\u2028\u2029]/)).map((line) => `// ${line}`),
-    `${callee}(${literal(parts.name)}, {`,
+    row === undefined
+      ? `simTest(${literal(parts.name)}, {`
+      : `simTest.each(${row.rows})(${literal(parts.name.replaceAll('%', '%%'))}, (${row.parameters}) => ({`,
     ...fields.map((line) => `  ${line}`),
-    '});',
+    row === undefined ? '});' : '}));',
   ].join(`\n${indent}`);
 }
 
 /** Returns a file with only this test, changed by `parts`. Throws UsageError if it cannot be found. */
 export function withOnlyTest(
-  { path, source, name, isOnlyTest, options }: OriginalTest,
+  { path, source, name, isOnlyTest, options, table }: OriginalTest,
   parts: TestParts,
   position = 0,
 ): string {
@@ -87,7 +103,7 @@ export function withOnlyTest(
     .filter(isTestCall)
     .filter((call) => rootNameOf(call.callee) === 'simTest');
   const named = calls.filter(
-    ({ arguments: [title] }) => title?.type === 'StringLiteral' && title.value === name,
+    ({ arguments: [title] }) => title?.type === 'StringLiteral' && title.value === (table?.template ?? name),
   );
   const call = named[position] ?? (isOnlyTest && calls.length === 1 ? calls[0] : undefined);
   const statement = descendantsOf(program).find(
@@ -100,7 +116,8 @@ export function withOnlyTest(
   const [start, end] = rangeOf(statement);
   const indent = indentAt(source, start);
   const replaced = [...searchFields, ...parts.fields.map((field) => field.split(':', 1)[0])];
-  const all = fieldsIn(call, source, `${indent}  `);
+  const row = table && rowOf(call, table.index, source, `${indent}  `);
+  const all = row?.fields ?? fieldsIn(call.arguments.slice(1), source, `${indent}  `);
   const inherited = all.filter(({ key }) => !replaced.includes(key));
   // An option that comes from a spread cannot be left out.
   const unset = ['finds', 'singleFaults', 'timeMs', 'file'].filter(
@@ -113,9 +130,27 @@ export function withOnlyTest(
     [...unique.map((field) => field.text), ...unset.map((option) => `${option}: undefined`)],
     parts,
     indent,
+    row,
   );
   const edits: Edit[] = [[start, end, text], ...withoutOtherTests(program, call, source)];
   return withoutUnusedImports(path, applied(source, edits));
+}
+
+/** Returns one row of a call of `simTest.each`, with the fields of its test. */
+function rowOf(
+  { callee, arguments: [, build] }: Call,
+  index: number,
+  source: string,
+  indent: string,
+): TableRow & { readonly fields: Field[] } {
+  const textOf = (node: SyntaxNode | undefined): string => source.slice(...rangeOf(node ?? callee));
+  const [table] = callee.type === 'CallExpression' ? callee.arguments : [];
+  const isOperand = ['Identifier', 'ArrayExpression', 'CallExpression'].includes(table?.type ?? '');
+  const rows = `${isOperand ? textOf(table) : `(${textOf(table)})`}.slice(${index}, ${index + 1})`;
+  if (build?.type !== 'ArrowFunctionExpression' || build.body.type === 'BlockStatement')
+    return { rows, parameters: '...row', fields: [{ text: `...(${textOf(build)})(...row)` }] };
+  const { params, body } = build;
+  return { rows, parameters: params.map(textOf).join(', '), fields: fieldsIn([body], source, indent) };
 }
 
 function parse(path: string, source: string): Program {
@@ -177,7 +212,7 @@ function removalOf(node: SyntaxNode, source: string): Edit {
 }
 
 /** Returns the fields of a test's options and scenario. Any argument but an object literal is spread. */
-function fieldsIn(call: Call, source: string, indent: string): { key?: string; text: string }[] {
+function fieldsIn(given: Call['arguments'], source: string, indent: string): Field[] {
   const textOf = (node: SyntaxNode): string => {
     const [start] = rangeOf(node.leadingComments?.[0] ?? node);
     const text = source.slice(start, rangeOf(node)[1]);
@@ -185,16 +220,13 @@ function fieldsIn(call: Call, source: string, indent: string): { key?: string; t
     return text.includes('`') ? text : text.replaceAll(`\n${indentAt(source, start)}`, `\n${indent}`);
   };
   // The options override the scenario.
-  return call.arguments
-    .slice(1)
-    .reverse()
-    .flatMap((argument) => {
-      if (argument.type !== 'ObjectExpression') return { text: `...${source.slice(...rangeOf(argument))}` };
-      return argument.properties.map((field) => ({
-        ...('key' in field && field.key.type === 'Identifier' && !field.computed && { key: field.key.name }),
-        text: textOf(field),
-      }));
-    });
+  return given.toReversed().flatMap((argument) => {
+    if (argument.type !== 'ObjectExpression') return { text: `...${source.slice(...rangeOf(argument))}` };
+    return argument.properties.map((field) => ({
+      ...('key' in field && field.key.type === 'Identifier' && !field.computed && { key: field.key.name }),
+      text: textOf(field),
+    }));
+  });
 }
 
 function applied(source: string, edits: readonly Edit[]): string {

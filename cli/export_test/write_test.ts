@@ -220,6 +220,7 @@ function sourceOf(
       name: test.name,
       isOnlyTest: tests.length === 1,
       options: test.options,
+      table: test.table,
     };
     return withOnlyTest(original, parts, tests.filter(({ name }) => name === test.name).indexOf(test));
   }

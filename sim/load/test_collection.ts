@@ -15,6 +15,13 @@ import { type LinkedModule, linkModules, type LinkOptions } from './vitest_linke
 /** The modifier of `simTest.skip` or `simTest.only`. */
 export type TestModifier = 'skip' | 'only';
 
+/** How a `simTest` was declared. */
+export interface TestForm {
+  readonly modifier?: TestModifier | undefined;
+  /** For `simTest.each`: the name with its placeholders, and the index of the test's row. */
+  readonly table?: { readonly template: string; readonly index: number };
+}
+
 type Call = (...args: unknown[]) => unknown;
 
 /** A test of any kind that a file has declared. */
@@ -32,7 +39,7 @@ export interface TestInSuite {
 }
 
 /** A `simTest` that a file has declared. */
-export interface DeclaredTest extends TestInSuite {
+export interface DeclaredTest extends TestInSuite, TestForm {
   readonly options: Readonly<Record<string, unknown>>;
   readonly scenario: object;
 }
@@ -45,12 +52,7 @@ export interface OrdinaryTest extends TestInSuite {
 }
 
 /** Called by `simTest` in place of declaring a test. */
-export type TestCollector = (
-  name: string,
-  options: object,
-  scenario: object,
-  modifier?: TestModifier,
-) => void;
+export type TestCollector = (name: string, options: object, scenario: object, form?: TestForm) => void;
 
 interface Suite {
   readonly names: readonly string[];
@@ -85,9 +87,9 @@ export class TestCollection {
     },
   };
 
-  readonly collect: TestCollector = (name, options, scenario, modifier) =>
+  readonly collect: TestCollector = (name, options, scenario, form) =>
     void this.simTests.push(
-      Object.assign(this.testNamed(name), { options: { ...options }, scenario, modifier }),
+      Object.assign(this.testNamed(name), { options: { ...options }, scenario, ...form }),
     );
 
   /** Evaluates the remaining suites, after the file itself. Returns a promise if one of them does. */

@@ -23,7 +23,7 @@ import { scenarioSchema } from '../load/scenario_schema.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
 import { wantsDebugger } from '../runtimes/node/session.ts';
 import { activeCollector } from '../load/test_file.ts';
-import type { TestModifier } from '../load/test_collection.ts';
+import type { TestForm, TestModifier } from '../load/test_collection.ts';
 import { argumentsOfRow, formatTitle } from '../load/test_title.ts';
 import type { Declare } from './runners.ts';
 import { recordOutcome, type TestOutcome } from '../report/results_page.ts';
@@ -133,10 +133,10 @@ export function simTestOf(
   { importModule, readModules, coverageReporter }: RunnerFeatures = {},
 ): SimTest {
   const declared = new DeclaredTests(runner);
-  const add: AddTest = ({ frame, file }, modifier, name, options, given) => {
+  const add: AddTest = ({ frame, file }, form, name, options, given) => {
     // A boot needs only the machines, which have been validated.
     const boot = bootCollector();
-    if (boot !== undefined) return boot.collect(name, options, given ?? options, modifier);
+    if (boot !== undefined) return boot.collect(name, options, given ?? options, form);
     const subject = `simTest('${name}')`;
     checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
     const scenario =
@@ -144,8 +144,9 @@ export function simTestOf(
         ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
         : checkInput(scenarioSchema, given, subject);
     const collect = activeCollector();
-    if (collect !== undefined) return collect(name, options, scenario, modifier);
-    if (modifier === 'skip') return declare(name, { timeout: neverMs, skip: true }, async () => {}, file);
+    if (collect !== undefined) return collect(name, options, scenario, form);
+    if (form.modifier === 'skip')
+      return declare(name, { timeout: neverMs, skip: true }, async () => {}, file);
     const noteStart = declared.add();
     const limitMs = wantsDebugger() ? Infinity : timeoutMsOf(name, options, file);
     const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
@@ -193,7 +194,7 @@ export function simTestOf(
     };
     // The search enforces `limitMs`. A runner cannot interrupt a run, and its timeout would only replace the
     // failure that the run has found.
-    declare(name, { timeout: neverMs, ...(modifier === 'only' && { only: true }) }, body, file);
+    declare(name, { timeout: neverMs, ...(form.modifier === 'only' && { only: true }) }, body, file);
   };
   return Object.assign(withModifier(add, undefined), {
     skip: withModifier(add, 'skip'),
@@ -203,7 +204,7 @@ export function simTestOf(
 
 type AddTest = (
   caller: ReturnType<typeof callerOf>,
-  modifier: TestModifier | undefined,
+  form: TestForm,
   name: string,
   options: SimTestOptions,
   scenario?: object,
@@ -211,7 +212,7 @@ type AddTest = (
 
 function withModifier(add: AddTest, modifier: TestModifier | undefined): SimTestFunction {
   function simTest(name: string, options: SimTestOptions, scenario?: object): void {
-    add(callerOf(simTest), modifier, name, options, scenario);
+    add(callerOf(simTest), { modifier }, name, options, scenario);
   }
   simTest.each = (rows: readonly unknown[]) =>
     function declareRows(template: string, build: (...row: never) => SimTestOptions): void {
@@ -229,7 +230,8 @@ function withModifier(add: AddTest, modifier: TestModifier | undefined): SimTest
         throw new UsageError(
           `${subject}: two rows are named "${repeated.name}", so they would share their stored failures. Add a placeholder such as %s, $field or %# to the name.`,
         );
-      for (const { name, row } of tests) add(caller, modifier, name, build(...(row as never)));
+      for (const [index, { name, row }] of tests.entries())
+        add(caller, { modifier, table: { template, index } }, name, build(...(row as never)));
     };
   return simTest;
 }

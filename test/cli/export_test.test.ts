@@ -160,6 +160,18 @@ describe('suite', () => {
     expect(copied).toContain(`${loop}\nif (a) {} else`);
   });
 
+  it.each([
+    ['([a], b) => ({ ...base(a, b), seeds: 1 })', '([a], b) => ({\n  ...base(a, b),\n  seeds: 10,'],
+    ['build', '(...row) => ({\n  ...(build)(...row),\n  seeds: 10,'],
+  ])('keeps one row of a table that is built by %s', (build, expected) => {
+    const source = `simTest.each(rows)('row %#', ${build});`;
+    const table = { template: 'row %#', index: 1 };
+    const test = { path: 'a.test.ts', source, name: 'row 1', isOnlyTest: false, options: {}, table };
+    expect(withOnlyTest(test, { ...parts, name: '5%d' })).toContain(
+      `simTest.each(rows.slice(1, 2))('5%%d', ${expected}`,
+    );
+  });
+
   it('is refused if the name is computed', () => {
     expect(() => copy("for (const name of ['second']) simTest(name, {});")).toThrow(
       /a\.test\.ts: .*plain string/,
