@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { root, sources } from './sources.ts';
 
 /** The directories of `test` that stand for a kind of test, and not for a part of the repository. */
-const kinds = ['e2e', 'external', 'soak', 'support', 'tidy'];
+const kinds = ['e2e', 'external', 'soak', 'support', 'tidy', 'verdicts'];
 
 it('test has only directories, beside its configuration', () => {
   const entries = readdirSync(join(root, 'test'), { withFileTypes: true });

@@ -1,0 +1,283 @@
+/** The rows of the table of verdicts. Keep their runs short: each is simulated about a hundred times. */
+import { hasGo } from '../sim/runtimes/go/support.ts';
+import { canUseEngine } from '../support/engines.ts';
+import type { Row } from './row.ts';
+
+/** The fields of a short run that kills and restarts one machine. */
+const restarting = (
+  machine: string,
+): string => `clients: 1, durationMs: 1000, recoveryMs: 500, recoverWithinMs: 3000,
+  *nemesis(nemesis) { yield* nemesis.sleep(400); yield* nemesis.bounce('${machine}', 100); },`;
+
+/** A callback program on the machine `app`, which logs each boot. */
+const booting = `machines: { app: callback(({ log }) => (log('booted'), {}), { count: 1 }) },`;
+
+/** An HTTP server on the machine `app`. `isRestart` says whether it has run before. */
+const server = (handler: string, atStart = ''): Record<string, string> => ({
+  'app.cjs': `const fs = require('fs');
+    const isRestart = fs.existsSync('/data/pid');
+    fs.writeFileSync('/data/pid', '1', { flush: true });
+    fs.fsyncSync(fs.openSync('/data', 'r'));
+    ${atStart}
+    require('http').createServer((request, response) => { ${handler} }).listen(80);`,
+});
+const app = `app: node('./app.cjs', { ready: { port: 80 } })`;
+
+const polling = `*workload(client) { for (;;) { yield* client.fetch('http://app/'); yield* client.sleep(100); } },`;
+
+export const rows: readonly Row[] = [
+  {
+    name: 'exits-without-faults',
+    covers: ['works without faults', 'node'],
+    outcome: 'failed',
+    cause: 'process/no-failure',
+    // The restart comes first in every run but the baseline.
+    files: server('response.end();', `if (BROKEN && !isRestart) setTimeout(() => process.exit(1), 700);`),
+    scenario: `machines: { ${app} }, ${polling} ${restarting('app')}`,
+  },
+  {
+    name: 'crashes-after-restart',
+    covers: ['nothing crashes', 'node', 'generator'],
+    outcome: 'failed',
+    cause: 'process/no-failure',
+    files: server(`if (BROKEN && isRestart && !fs.existsSync('/data/once')) {
+        fs.writeFileSync('/data/once', '');
+        null.field;
+      }
+      response.end();`),
+    scenario: `machines: { ${app} }, ${polling} ${restarting('app')}`,
+  },
+  {
+    name: 'stale-pid-file',
+    covers: ['returns to normal', 'node', 'httpWorkload'],
+    outcome: 'failed',
+    cause: 'workload/serves-again',
+    files: server(`response.writeHead(BROKEN && isRestart ? 500 : 200).end();`),
+    scenario: `machines: { ${app} }, workload: httpWorkload('http://app'), ${restarting('app')}`,
+  },
+  {
+    name: 'test-fails-for-good',
+    covers: ['returns to normal', 'node', 'tests()'],
+    outcome: 'failed',
+    cause: 'tests/pass-again',
+    files: {
+      ...server(`response.end(BROKEN && isRestart ? 'wrong' : 'right');`),
+      'app.e2e.mjs': `import assert from 'node:assert';
+        import { test } from 'node:test';
+        test('responds', async () => assert.equal(await (await fetch('http://app/')).text(), 'right'));`,
+    },
+    scenario: `machines: { ${app} }, workload: tests('./app.e2e.mjs'), ${restarting('app')}`,
+  },
+  {
+    name: 'repeats-ids',
+    covers: ['properties hold', 'node', 'client program'],
+    outcome: 'failed',
+    cause: 'always/unique-ids',
+    files: {
+      ...server(
+        `response.end(BROKEN ? String((globalThis.id = (globalThis.id ?? 0) + 1)) : crypto.randomUUID());`,
+      ),
+      'client.mjs': `const take = async () => console.log('took', { id: await (await fetch('http://app/')).text() });
+        setInterval(() => take().catch(() => {}), 100);`,
+    },
+    scenario: `machines: { ${app}, client: node('./client.mjs') }, ${restarting('app')}
+      always: { 'unique-ids': ({ logs }) => unique(logs('took'), 'id') },`,
+  },
+  {
+    name: 'loses-a-write',
+    covers: ['properties hold', 'node', 'async workload'],
+    outcome: 'failed',
+    cause: 'history/linearizability',
+    files: {
+      ...server(`if (request.method === 'PUT') globalThis.isWritten = true;
+        response.end(globalThis.isWritten || (isRestart && !BROKEN) ? 'written' : '');`),
+      'clients.mjs': `const call = async (method) => (await fetch('http://app/', { method })).text();
+        export const setup = (client) => client.operation({ f: 'write', value: 'written' }, () => call('PUT'));
+        export default async function (client) {
+          for (; !client.over; await client.sleep(100)) await client.operation({ f: 'read' }, () => call('GET'));
+        }`,
+    },
+    preamble: `import { registerModel } from 'detcd/checkers';`,
+    scenario: `machines: { ${app} }, workload: nodeWorkload('./clients.mjs'), model: registerModel(''),
+      ${restarting('app')}`,
+  },
+  {
+    name: 'never-catches-up',
+    covers: ['properties hold', 'callback'],
+    outcome: 'failed',
+    cause: 'eventually/reboots',
+    scenario: `${booting} ${restarting('app')}
+      eventually: { reboots: ({ logs }) => logs('booted').length > (BROKEN ? 2 : 1) },`,
+  },
+  {
+    name: 'memory-store',
+    covers: ['fresh modules', 'properties hold', 'callback', 'generator'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    preamble: `const entries = new Set();
+      function store({ disk }) {
+        if (!BROKEN) for (const entry of (disk.readText('entries') ?? '').split(' ')) entries.add(entry);
+        const onRequest = (entry, respond) => {
+          entries.add(entry);
+          disk.append('entries', ' ' + entry + ' ');
+          disk.sync('entries', () => respond('added'));
+        };
+        return { entries, onRequest };
+      }`,
+    scenario: `machines: { app: callback(store, { count: 1 }) }, ${restarting('app')}
+      *workload(client) {
+        for (let i = 0; ; i++, yield* client.sleep(100))
+          if ((yield* client.request(1, 'e' + i)).status === 'ok') client.log('added', { entry: 'e' + i });
+      },
+      check: ({ logs, services }) => none(logs('added').filter(({ entry }) => !services.app[0].program.entries.has(entry))),`,
+  },
+  {
+    name: 'misspelt-topic',
+    covers: ['tested something', 'callback'],
+    outcome: 'inconclusive',
+    cause: "logs('boot')",
+    scenario: `${booting} ${restarting('app')} check: ({ logs }) => logs(BROKEN ? 'boot' : 'booted').length < 3,`,
+  },
+  {
+    name: 'misspelt-path',
+    covers: ['tested something', 'node', 'generator'],
+    outcome: 'inconclusive',
+    cause: '`GET /order` never succeeded',
+    files: server(`response.writeHead(request.url === '/order' ? 404 : 200).end();`),
+    scenario: `machines: { ${app} }, ${restarting('app')}
+      *workload(client) {
+        for (;; yield* client.sleep(100))
+          for (const path of ['/', BROKEN ? '/order' : '/orders']) yield* client.fetch('http://app' + path);
+      },`,
+  },
+  {
+    name: 'wait-never-ends',
+    covers: ['tested something', 'callback'],
+    outcome: 'inconclusive',
+    cause: 'scenario/started-work-ends',
+    scenario: `machines: { app: callback(({ log, after }) => (after(200, () => log('ready')), {}), { count: 1 }) },
+      durationMs: 500, check: ({ logs }) => logs('ready').length > 0,
+      *nemesis(nemesis) {
+        yield* nemesis.bounce('app', 100);
+        yield* nemesis.untilLog(BROKEN ? 'raedy' : 'ready');
+      },`,
+  },
+  {
+    name: 'fault-reaches-nothing',
+    covers: ['tested something', 'callback'],
+    outcome: 'inconclusive',
+    cause: 'injected no fault that reached anything',
+    seeds: 3,
+    scenario: `machines: { app: callback(({ log }) => (log('booted'), {}), { count: 2 }) }, durationMs: 500,
+      check: ({ logs }) => logs('booted').length > 0,
+      *nemesis(nemesis) { yield* nemesis.sleep(100); BROKEN ? nemesis.isolate(1) : yield* nemesis.bounce(1, 100); },`,
+  },
+  {
+    name: 'always-excused',
+    covers: ['tested something', 'callback'],
+    outcome: 'inconclusive',
+    cause: 'it held in no run',
+    seeds: 3,
+    scenario: `${booting} ${restarting('app')} check: ({ logs }) => logs('booted').length === (BROKEN ? 1 : 2),
+      knownFailures: [{ id: 'scenario/check', reason: 'It boots twice.' }],`,
+  },
+  {
+    name: 'skips-every-test',
+    covers: ['tested something', 'node', 'tests()'],
+    outcome: 'inconclusive',
+    cause: 'no test ran and passed',
+    files: {
+      ...server('response.end();'),
+      'app.e2e.mjs': `import { test } from 'node:test';
+        test('responds', { skip: BROKEN }, async () => void (await (await fetch('http://app/')).text()));`,
+    },
+    scenario: `machines: { ${app} }, workload: tests('./app.e2e.mjs'), ${restarting('app')}`,
+  },
+  {
+    name: 'missed-goal',
+    covers: ['goals', 'callback'],
+    outcome: 'failed',
+    cause: 'boots often',
+    seeds: 12,
+    scenario: `${booting} ${restarting('app')}
+      sometimes: { 'boots often': ({ logs }) => logs('booted').length > (BROKEN ? 2 : 1) },`,
+  },
+  {
+    name: 'state-between-runs',
+    covers: ['determinism', 'callback', 'generator'],
+    outcome: 'failed',
+    cause: /Nondeterminism detected|run\/deterministic/,
+    scenario: `machines: { app: callback(() => ({ onRequest: (_, respond) => respond(1) }), { count: 1 }) },
+      ${restarting('app')}
+      *workload(client) {
+        globalThis.runsSoFar = (globalThis.runsSoFar ?? 0) + 1;
+        yield* client.sleep(BROKEN ? globalThis.runsSoFar : 1);
+        for (;; yield* client.sleep(100)) yield* client.request(1, 'read');
+      },`,
+  },
+  {
+    name: 'leaks-files',
+    covers: ['leaks', 'node', 'client program'],
+    outcome: 'passed',
+    cause: 'leaks file descriptors',
+    files: {
+      'app.cjs': `require('net').createServer((socket) => socket.on('error', () => {})).listen(80);`,
+      'client.cjs': `const fs = require('fs');
+        function onError() {
+          const file = fs.openSync('/data/errors', 'a');
+          if (!BROKEN) fs.closeSync(file);
+        }
+        const connect = () => require('net').connect(80, 'app').on('error', onError).on('close', () => setTimeout(connect, 50));
+        connect();`,
+    },
+    scenario: `machines: { app: node('./app.cjs'), client: node('./client.cjs') }, durationMs: 3000, recoveryMs: 500,
+      *nemesis(nemesis) {
+        for (let i = 0; i < 5; i++) yield* nemesis.sleep(500), nemesis.resetConnections(['client'], ['app']);
+      },`,
+  },
+  {
+    name: 'changed-data-file',
+    covers: ['data files', 'callback'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    files: { 'limit.txt': 'BROKEN' },
+    preamble: `import { readFileSync } from 'node:fs';
+      const limit = readFileSync('changed-data-file/limit.txt', 'utf8') === 'true' ? 1 : 2;`,
+    scenario: `${booting} ${restarting('app')} check: ({ logs }) => logs('booted').length <= limit,`,
+  },
+  {
+    name: 'go-forgets-its-counter',
+    covers: ['properties hold', 'go'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    canRun: hasGo,
+    files: {
+      'app/go.mod': 'module app\n\ngo 1.27\n',
+      'app/main.go': `package main
+        import ("fmt"; "time")
+        func main() {
+          for id := int64(0); ; id++ {
+            if !BROKEN { id = time.Now().UnixNano() }
+            fmt.Printf("took {\\"id\\":\\"%d\\"}\\n", id)
+            time.Sleep(100 * time.Millisecond)
+          }
+        }`,
+    },
+    scenario: `machines: { app: go('./app') }, ${restarting('app')} check: ({ logs }) => unique(logs('took'), 'id'),`,
+  },
+  {
+    name: 'redis-without-persistence',
+    covers: ['properties hold', 'posix', 'client program'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    canRun: canUseEngine('valkey'),
+    files: {
+      'client.cjs': `setInterval(() => {
+        const socket = require('net').connect(6379, 'cache', () => socket.write('INCR id\\r\\n')).on('error', () => {});
+        socket.once('data', (reply) => (/^:/.test(reply) && console.log('took', { id: String(reply) }), socket.end()));
+      }, 100);`,
+    },
+    scenario: `machines: { cache: redis({ config: { appendonly: !BROKEN, appendfsync: 'always' } }), client: node('./client.cjs') },
+      ${restarting('cache')} check: ({ logs }) => unique(logs('took'), 'id'),`,
+  },
+];
