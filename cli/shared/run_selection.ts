@@ -95,8 +95,9 @@ export function scenarioRequest(name: string, flags: RunFlags): LoadedRequest {
 }
 
 /**
- * Replaces each test file among a command's arguments with its `simTest`s. It leaves out those that its runner
- * would skip, or that would not test the same in a swarm, and lists them on stderr. Throws UsageError if that leaves none of a file.
+ * Replaces each test file among a command's arguments with its `simTest`s. It leaves out those that its
+ * runner would skip, or that would not test the same in a swarm, and lists them on stderr. Throws UsageError
+ * if that leaves none of a file.
  */
 export function withAllTests(names: readonly string[]): string[] {
   return names.flatMap((name) => {

@@ -96,12 +96,16 @@ export interface SimTestFunction {
   ): void;
   /**
    * Declares a test for each row. `build` gets the row, or the items of a row that is an array, and returns
-   * the test's options and scenario. In `name`, `%s`, `%d`, `%i`, `%f`, `%j` and `%o` stand for the next item,
-   * `%#` for the row's index, and `$field` for a field of the row. Throws UsageError if there is no row, or
-   * if two rows get the same name.
+   * the test's options and scenario. In `name`, `%s`, `%d`, `%i`, `%f`, `%j` and `%o` stand for the next
+   * item, `%#` for the row's index, and `$field` for a field of the row. Throws UsageError if there is no
+   * row, or if two rows get the same name.
    *
    * @example
-   * simTest.each([3, 5])('%i members lose nothing', (members) => ({ machines: { etcd: etcd({ members }) } }));
+   * import { etcd, simTest } from 'detcd';
+   *
+   * simTest.each([3, 5])('%i members survive faults', (members) => ({
+   *   machines: { etcd: etcd({ members }) },
+   * }));
    */
   each<const Row>(
     rows: readonly Row[],

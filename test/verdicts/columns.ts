@@ -103,7 +103,7 @@ function runTests(folder: string, runner: Runner, rows: readonly Row[], variable
     const summary = new RegExp(`^PASSED +${name}:.*(?:\n .*)*`, 'm').exec(output)?.[0] ?? '';
     if (test.status === 'passed') return { outcome: 'passed', output: summary };
     const error = test.failureMessages?.join('\n') ?? '';
-    const failure = /^SimTestError: inconclusive/.test(error) ? 'inconclusive' : 'failed';
+    const failure = error.startsWith('SimTestError: inconclusive') ? 'inconclusive' : 'failed';
     return { outcome: error.startsWith('SimTestError') ? failure : 'error', output: error };
   });
   expect(status, output).toBe(cells.every(({ outcome }) => outcome === 'passed') ? 0 : 1);

@@ -3,10 +3,25 @@ import * as library from '../../sim/api/library.ts';
 
 /** What the table must have a row for. */
 export const topics = [
-  ...['works without faults', 'nothing crashes', 'returns to normal', 'properties hold', 'tested something'],
-  ...['goals', 'determinism', 'leaks', 'fresh modules', 'data files'],
-  ...['callback', 'node', 'go', 'posix'],
-  ...['generator', 'async workload', 'client program', 'httpWorkload', 'tests()'],
+  'works without faults',
+  'nothing crashes',
+  'returns to normal',
+  'properties hold',
+  'tested something',
+  'goals',
+  'determinism',
+  'leaks',
+  'fresh modules',
+  'data files',
+  'callback',
+  'node',
+  'go',
+  'posix',
+  'generator',
+  'async workload',
+  'client program',
+  'httpWorkload',
+  'tests()',
 ] as const;
 
 /**

@@ -35,14 +35,14 @@ const modifiers = (from?: string): Record<string, string> => ({
     simTest.each([['a', 1], ['b', 2]])('row %s', (_, count) => named(count < 3 ? 'passes' : 'fails'));`,
   'only.test.mjs': `${header(from)}
     simTest('is left out', named('fails'));
-    simTest.only('is chosen', named('passes'));
+    simTest['only']('is chosen', named('passes'));
     simTest.only.each([{ id: 'c' }])('row $id', ({ id }) => named(id === 'c' ? 'passes' : 'fails'));`,
   'testdata/skip.seeds.json': '{ "is skipped": ["1"], "is skipped 2": ["1"] }',
 });
 const enabled = ['is chosen', 'row a', 'row b', 'row c'];
 
 function expectEnabledPassed({ status, output }: ReturnType<typeof runNode>): void {
-  const passed = [...output.matchAll(/PASSED\S* +(.*): 1 seed/g)].map(([, name]) => name);
+  const passed = [...output.matchAll(/PASSED\S* +(.*): 1 seed/g)].map(([, name = '']) => name);
   expect({ status, passed: passed.toSorted() }, output).toEqual({ status: 0, passed: enabled });
 }
 
@@ -76,7 +76,7 @@ describe('`.skip`, `.only` and `.each` select the same tests', { tags: 'slow' },
       'skipped, because it has `.skip`: skip.test.mjs#is skipped 2',
       'skipped, because another test has `.only`: only.test.mjs#is left out',
     ]);
-    expect([status, output]).toEqual([0, expect.stringContaining("4 scenarios")]);
+    expect([status, output]).toEqual([0, expect.stringContaining('4 scenarios')]);
     expect(runNode([detcd, 'run', 'skip.test.mjs#is skipped 2'], modifiers()).status).toBe(1);
   });
 });
