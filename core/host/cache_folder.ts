@@ -18,10 +18,10 @@ function findFolder({
 }
 
 /**
- * Creates a directory in the cache, for V8's compiled code or for temporary files, and returns its path.
- * Returns undefined if the cache is disabled or read-only.
+ * Creates a directory in the cache, for V8's compiled code, the `go` command or temporary files, and returns
+ * its path. Returns undefined if the cache is disabled or read-only.
  */
-export function folderInCache(name: 'compile' | 'scratch'): string | undefined {
+export function folderInCache(name: 'compile' | 'go-build' | 'go-telemetry' | 'scratch'): string | undefined {
   if (cacheFolder === null) return undefined;
   const folder = resolve(cacheFolder, name);
   try {

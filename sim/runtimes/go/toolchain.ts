@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, symlinkSync } from 'node:fs';
 import { join, sep } from 'node:path';
+import { folderInCache } from '../../../core/host/cache_folder.ts';
 import { UsageError } from '../../base/input.ts';
 import { scratchFolder } from '../../host/disk_cache.ts';
 import { asDetcd } from '../../host/host_calls.ts';
@@ -43,6 +44,16 @@ export const supportedGo = `Go ${supportedRelease}`;
 /** These replace the user's settings. */
 const settings = { GOOS: 'wasip1', GOARCH: 'wasm', GOWASM: '', CGO_ENABLED: '0' };
 
+/** Returns the variables that keep the `go` command's own files in detcd's cache. The user's come first. */
+function ownFolders(): NodeJS.ProcessEnv {
+  return {
+    GOTMPDIR: scratchFolder(),
+    GOCACHE: folderInCache('go-build'),
+    // Go has no other variable for the counters that each command writes.
+    TEST_TELEMETRY_DIR: folderInCache('go-telemetry'),
+  };
+}
+
 /**
  * Runs `go` in a directory, and returns its standard output. With GOROOT in `env`, that toolchain runs,
  * whichever Go would select. Throws GoCommandError if it fails, and UsageError if Go is not installed.
@@ -57,7 +68,7 @@ export function runGo(
   const { error, status, signal, stdout, stderr } = spawnSync(own && existsSync(own) ? own : 'go', args, {
     cwd: directory,
     env: {
-      GOTMPDIR: scratchFolder(),
+      ...ownFolders(),
       ...process.env,
       ...settings,
       PWD: directory,

@@ -1,7 +1,6 @@
 /** No runtime changes the real computer, and none depends on its settings. */
 import { spawn, spawnSync } from 'node:child_process';
 import { globSync, lstatSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { cacheFolder } from '../../../core/host/cache_folder.ts';
@@ -135,12 +134,6 @@ function stateOf(folder: string, except: readonly string[] = []): string[] {
     });
 }
 
-/** The `go` command has a cache and settings of its own, which stay where they are. */
-const goFolders = {
-  XDG_CACHE_HOME: process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'),
-  XDG_CONFIG_HOME: process.env['XDG_CONFIG_HOME'] ?? join(homedir(), '.config'),
-};
-
 describe.each(['callback', 'node', 'tests', 'go'] as const)('%s', (runtime) => {
   const itIfInstalled = it.skipIf(runtime === 'go' && !hasGo);
 
@@ -161,13 +154,12 @@ describe.each(['callback', 'node', 'tests', 'go'] as const)('%s', (runtime) => {
       });
       const state = (): string[] => [...stateOf(cwd, ['runs', 'testdata']), ...stateOf(outside)];
       const before = state();
-      const folders = { HOME, TMPDIR, TEMP: TMPDIR, DETCD_CACHE_DIR: cacheFolder ?? '' };
+      const folders = { HOME, TMPDIR, TEMP: TMPDIR, DETCD_CACHE_DIR: cacheFolder ?? '', GOCACHE: undefined };
       const { status, stdout, stderr } = spawnSync(process.execPath, ['ids.test.mjs'], {
         cwd,
         env: {
           ...process.env,
           ...folders,
-          ...(runtime === 'go' && goFolders),
           DETCD_EXPERIMENTS: '1',
           VITEST: undefined,
         },
