@@ -114,8 +114,9 @@ class CallerEvaluation {
     // What the caller prints about its earlier runs must not change this one.
     this.loop.isMuted = true;
     if (repeat !== undefined) return repeat();
-    if (this.scenario === undefined && this.isTrial && placeOfCall(called) !== target.place)
-      this.problem = new UsageError('its code made other calls than before');
+    const place = this.scenario === undefined && this.isTrial ? placeOfCall(called) : target.place;
+    if (place !== target.place)
+      this.problem = new UsageError(`its code led to the call at ${place}, and not at ${target.place}`);
     this.scenario ??= scenario;
     // A rejection that nothing awaits would be a crash.
     if (isAsync) return new Promise(() => undefined);

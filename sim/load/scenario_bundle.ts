@@ -72,6 +72,8 @@ function removeAbandonedFolders(): void {
 }
 
 const bundlePosition = /(?<=at |\()([^(\n]*\.scenario-bundle\.mjs):(\d+):(\d+)/g;
+/** If Vite's formatter maps a position itself, it takes the source's URL for a path below the bundle. */
+const misplacedUrl = /(?<=at |\()[^(\n]*\/detcd-scenario-[^/\n]+\/file:\//g;
 let ownFormatter: unknown;
 
 /**
@@ -84,7 +86,8 @@ export function useSourceMaps(): void {
   if (format === undefined || format === ownFormatter) return;
   ownFormatter = Error.prepareStackTrace = (error, frames) => {
     const stack = format(error, frames);
-    return typeof stack === 'string' ? stack.replaceAll(bundlePosition, originalPosition) : stack;
+    if (typeof stack !== 'string') return stack;
+    return stack.replaceAll(bundlePosition, originalPosition).replaceAll(misplacedUrl, 'file:///');
   };
 }
 
