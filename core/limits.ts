@@ -347,6 +347,14 @@ export const clientAttemptsMax = 100;
 export const reconnectBackoff = { firstMs: 1000, factor: 1.6, jitterPercent: 20, maxMs: 120_000 };
 /** The time after which an attempt to connect has failed (grpc-go). */
 export const connectTimeoutMs = 20_000;
+/**
+ * When Linux gives up a connection: after 15 retransmissions of its data (tcp_retries2), or after the default
+ * keep-alive probes, which grpc-go enables (tcp(7)).
+ */
+export const linuxTcpLimits = {
+  retransmitMs: 924_600,
+  keepAlive: { idleSeconds: 7200, intervalSeconds: 75, probes: 9 },
+} as const;
 /** The shortest interval of a client's keep-alive pings, and their default timeout (grpc-go). */
 export const keepAliveMsMin = 10_000;
 export const keepAliveTimeoutMs = 20_000;

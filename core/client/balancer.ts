@@ -6,14 +6,22 @@
  *             connecting -> backoff -> connecting    after 1 s, then 1.6 times as long each time
  *
  * A request's timeout or error says nothing about its connection. So a member that is frozen, slow or cut off
- * keeps its share of the requests. Only keep-alive, which is off by default, closes a silent connection.
+ * keeps its share of the requests. Without keep-alive, which is off by default, only TCP closes a silent
+ * connection, after 15 minutes or more.
  *
  * A member that is stopping takes no new requests on a connection, but still serves the open ones (HTTP/2:
  * GOAWAY). Such a connection is replaced, and drains: it keeps its streams and its keep-alive until it ends.
  */
 import { assert } from '../base/assert.ts';
 import type { NodeId } from '../base/ids.ts';
-import { connectTimeoutMs, keepAliveTimeoutMs, nsPerMs, reconnectBackoff } from '../limits.ts';
+import {
+  connectTimeoutMs,
+  keepAliveTimeoutMs,
+  type linuxTcpLimits,
+  nsPerMs,
+  nsPerSecond,
+  reconnectBackoff,
+} from '../limits.ts';
 import type { Random, Token } from '../ports.ts';
 import type { ConnectionId, Timers } from './timers.ts';
 
@@ -60,6 +68,8 @@ export interface ConnectionEvents {
 export interface ConnectionPorts {
   /** Used only for jitter. */
   readonly random: Random;
+  /** The limits of TCP, if no kernel enforces them on the connections. */
+  readonly tcpLimits?: typeof linuxTcpLimits;
   /** Opens the connection for later requests and streams to a member, in place of any earlier one. */
   connect(to: NodeId, events: ConnectionEvents): Connection;
 }
@@ -210,7 +220,8 @@ export class Balancer {
   keepAlive(id: ConnectionId): void {
     const { timers, settings } = this.parts;
     const connection = this.established.get(id);
-    if (settings.keepAliveMs === undefined || connection === undefined) return;
+    if (connection === undefined) return;
+    if (settings.keepAliveMs === undefined) return this.enforceTcpLimits(connection);
     const nowNs = timers.nowNs();
     const timeoutNs = (settings.keepAliveTimeoutMs ?? keepAliveTimeoutMs) * nsPerMs;
     // With keep-alive, grpc-go also sets TCP_USER_TIMEOUT. The kernel of a frozen process still acknowledges.
@@ -224,6 +235,21 @@ export class Balancer {
     const duesNs = [pingNs, connection.sentNs + timeoutNs, connection.pingedNs + timeoutNs];
     const dueNs = Math.min(...duesNs.filter((ns) => ns > nowNs));
     if (dueNs < Infinity) this.armPing(connection, dueNs - nowNs);
+  }
+
+  /** Closes a connection that the kernel would have given up, and arms the timer for the next check. */
+  private enforceTcpLimits(connection: TrackedConnection): void {
+    const { ports, timers } = this.parts;
+    if (ports.tcpLimits === undefined) return;
+    const { idleSeconds, intervalSeconds, probes } = ports.tcpLimits.keepAlive;
+    const retransmitNs = ports.tcpLimits.retransmitMs * nsPerMs;
+    // The member's kernel acknowledges data and probes, even if its process is frozen.
+    if (!connection.port.isRetransmitting) this.onReceived(connection.id);
+    const probedNs = connection.receivedNs + (idleSeconds + intervalSeconds * probes) * nsPerSecond;
+    const leftNs = Math.min(connection.sentNs + retransmitNs, probedNs) - timers.nowNs();
+    // Data that is sent later cannot time out before the next check, so a request arms no timer.
+    if (leftNs > 0) this.armPing(connection, Math.min(leftNs, retransmitNs));
+    else this.abort(connection);
   }
 
   private connect(link: Link): void {

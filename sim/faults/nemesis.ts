@@ -106,7 +106,7 @@ const rollingUpgradeSchema = z.strictObject({ stepMs: aDuration, process: z.stri
 export interface BoundaryFilter {
   /** One kind or several (default: all). A service may define more kinds, such as etcd's `alarm`. */
   readonly kind?: BoundaryKind | (string & {}) | readonly (BoundaryKind | (string & {}))[];
-  /** A machine, a group or a list of them (default: all machines except the workload's clients). */
+  /** A machine, a group or a list of them (default: all machines, and for the kind `log` the clients too). */
   readonly machine?: MachineRef | MachineList;
   /** A part of the file's path or of the peer's name, or a pattern for it. */
   readonly target?: string | RegExp;
@@ -163,8 +163,8 @@ export interface NemesisHost extends Pick<
   createNemesis(groupName: string, stream: string | RandomStream): Nemesis;
   hasReached(goal: string): boolean;
   isExempt(machine: number): boolean;
-  /** Whether the endpoint runs processes. etcd's own clients do not. */
-  isMachine(endpoint: number): boolean;
+  /** Whether the endpoint's processes use the world's sockets. Those of etcd's own clients do not. */
+  runsPrograms(endpoint: number): boolean;
   /** Validates, applies and records a fault. Returns false if nothing was done. */
   apply(action: AnyAction, origin: FaultOrigin): boolean;
 }
@@ -593,11 +593,11 @@ export class Nemesis implements VerbHost {
   }
 
   /**
-   * The endpoint numbers of the clients that run processes.
+   * The endpoint numbers of the clients that use the world's sockets, unlike etcd's own.
    * @internal
    */
   get clientMachines(): number[] {
-    return this.clientEndpoints.filter((each) => this.host.isMachine(each));
+    return this.clientEndpoints.filter((each) => this.host.runsPrograms(each));
   }
 
   // --- Waiting, and adding notes and goals to the run
@@ -652,8 +652,10 @@ export class Nemesis implements VerbHost {
       throw new UsageError(`untilBoundary: there is no kind "${unknown}": use ${known.join(', ')}.`);
     const machines = machine === undefined ? undefined : this.machines([machine].flat());
     const hasKind = (each: Boundary): boolean => kinds?.includes(each.kind) ?? true;
+    const hasClientLogs = this.origin === 'named' && kinds?.includes('log') === true;
     const hasMachine = (each: Boundary): boolean =>
-      machines?.includes(each.machine) ?? this.host.lanes[each.machine]?.kind !== 'client';
+      machines?.includes(each.machine) ??
+      (this.host.lanes[each.machine]?.kind !== 'client' || (hasClientLogs && each.kind === 'log'));
     const matches = (each: Boundary): boolean =>
       hasKind(each) &&
       hasMachine(each) &&
@@ -669,7 +671,7 @@ export class Nemesis implements VerbHost {
     );
   }
 
-  /** Like `untilBoundary`, but waits until any machine logs a line that contains or matches `text`. */
+  /** Like `untilBoundary`, but waits until a machine or a client logs a line with or matching `text`. */
   untilLog(text: string | RegExp, timeoutMs = Infinity): Script<Boundary | null> {
     checkArguments('untilLog', { text, timeoutMs }, { text: aPattern, timeoutMs: aTimeout });
     return this.untilBoundary({ kind: 'log', text }, timeoutMs);

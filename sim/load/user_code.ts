@@ -102,7 +102,10 @@ export function withUserLine(path: string, error: unknown): unknown {
     // The runner replays the run to find the line of such a call.
     return Object.assign(located, { stack }, error instanceof UntracedCallError && { cause: error });
   }
+  const thrower = frames.find(({ file }) => isAbsolute(file) && (isOwnFile(file) || file === frame?.file));
+  const text = `${place}: ${name}: ${message}`;
+  if (frame !== undefined && thrower === frame)
+    return Object.assign(new ScenarioCodeError(text), { stack, cause: error });
   // A recipe throws a TypeError far from where it was given the wrong argument.
-  if (frame === undefined || (frame !== frames[0] && name !== 'TypeError')) return error;
-  return Object.assign(new ScenarioCodeError(`${place}: ${name}: ${message}`), { stack, cause: error });
+  return frame !== undefined && name === 'TypeError' ? Object.assign(new UsageError(text), { stack }) : error;
 }

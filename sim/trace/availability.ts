@@ -11,6 +11,7 @@
  * A gap between served operations is an outage from `outageNsMin` on. Only an objective sees shorter ones,
  * because it must not hold on account of a threshold. No figure depends on when the faults were injected.
  * A member without a quorum still answers a local request, such as `status`, so that ends no outage.
+ * The time in which a client is paused says nothing about the service, so it does not count.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Lane, LaneId } from '../base/lane.ts';
@@ -119,6 +120,8 @@ export interface Attempt {
   /** When it returned, or else the last time at which it was known to be pending. */
   endNs: number;
   result: 'served' | 'error' | 'none';
+  /** The time at which its client was paused or ended, if that came before the client's next attempt. */
+  idleNs?: number;
 }
 
 const returnStatus = argument('return', 'status');
@@ -167,6 +170,7 @@ export function readServiceEvents(
   const { length, kinds, timesNs } = trace;
   const attempts: Attempt[] = [];
   const pending = new Map<number, Attempt>();
+  const latest: Attempt[] = [];
   for (let event = 0; event < length; event++) {
     const kind = kinds[event];
     if (kind === Kind.invoke) {
@@ -181,16 +185,24 @@ export function readServiceEvents(
       };
       pending.set(trace.arg(event, 0), attempt);
       attempts.push(attempt);
+      latest[attempt.lane] = attempt;
     } else if (kind === Kind.return) {
       const attempt = pending.get(trace.arg(event, 0));
       if (attempt === undefined) continue;
       pending.delete(trace.arg(event, 0));
       attempt.endNs = timesNs[event] as number;
       attempt.result = isServedReturn(trace, event) ? 'served' : 'error';
-    } else if (kind === Kind.stopped || kind === Kind.crash || kind === Kind.failed)
-      for (const attempt of pending.values())
-        if (attempt.lane === trace.lanes[event])
-          attempt.endNs = Math.min(attempt.endNs, timesNs[event] as number);
+    } else if (kind === Kind.stopped || kind === Kind.crash || kind === Kind.failed || kind === Kind.pause) {
+      const [last, atNs] = [latest[trace.lanes[event] as number], timesNs[event] as number];
+      if (last === undefined || (kind === Kind.pause && !last.isOfWorkload)) continue;
+      last.idleNs ??= atNs;
+      for (const [id, attempt] of pending) {
+        if (attempt.lane !== last.lane) continue;
+        attempt.endNs = Math.min(attempt.endNs, atNs);
+        // Its latency would include the pause, and it may time out because of that.
+        if (kind === Kind.pause) pending.delete(id);
+      }
+    }
   }
   return { attempts };
 }
@@ -324,9 +336,9 @@ function availabilityOf(
   let [totalNs, downNs] = [0, 0];
   for (const own of Map.groupBy(attempts, ({ lane }) => lane).values()) {
     const outages = outagesOf(own);
-    for (const [at, { startNs, endNs, result }] of own.entries()) {
+    for (const [at, { startNs, endNs, result, idleNs = Infinity }] of own.entries()) {
       // Concurrent operations each count for their own length.
-      const period = { startNs, endNs: Math.max(endNs, own[at + 1]?.startNs ?? 0) };
+      const period = { startNs, endNs: Math.max(endNs, Math.min(idleNs, own[at + 1]?.startNs ?? 0)) };
       // Outside an outage, an attempt that is still pending could end either way.
       for (const known of result === 'none' ? outages : [range]) totalNs += overlapOf(period, known);
       for (const down of result === 'error' ? [range] : outages) downNs += overlapOf(period, down);

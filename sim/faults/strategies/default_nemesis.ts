@@ -42,7 +42,8 @@ export interface NemesisOptions {
   readonly faults?: readonly FaultFamily[];
   /**
    * The names of the machines and groups to target. The default is all services, but a stub gets only its own
-   * faults. The workload's clients get the families `network`, `connection`, `segmentation` and `dns`.
+   * faults. The workload's clients get the families `network`, `connection`, `segmentation` and `dns`, and
+   * etcd's clients get `pause` while they hold a lease.
    */
   readonly machines?: readonly string[];
   /**
@@ -152,7 +153,7 @@ export function choosesStrategies({ strategies = [] }: NemesisOptions): boolean 
 }
 
 /** The built-in background strategies. Scenarios that lack them may share options that name them. */
-const backgroundNames = ['first-boot', 'preemption', 'reset-at-write', 'rollout'];
+const backgroundNames = ['first-boot', 'pause-past-lease', 'preemption', 'reset-at-write', 'rollout'];
 
 /** Throws UsageError if the options name a strategy that is neither built in nor one of the services'. */
 function checkStrategyNames(table: readonly Strategy[], { strategies = [] }: NemesisOptions): void {

@@ -93,6 +93,7 @@ export class SiteSurvey {
     const all = allowedFaults(nemesis, options);
     this.restarts = new RestartSurvey(nemesis, options);
     const [{ tcp }, servers] = [nemesis.internals, nemesis.internals.servers()];
+    const { clientMachines } = nemesis;
     this.faults = all.map((rules) => ({
       weight: rules.weight ?? 1,
       lengthMs: lengthMsOf(rules),
@@ -105,6 +106,7 @@ export class SiteSurvey {
       const { group = 'client', kind: laneKind } = nemesis.lane(machine);
       // The boundaries of etcd's members are not exact. Its own scenarios have failpoints instead.
       if (laneKind === 'member' && servers.includes(machine)) return;
+      if (laneKind === 'client' && !clientMachines.includes(machine)) return;
       if (stage === 'at work') this.counts.add(nemesis, boundary);
       const skip = this.passCounts.get(own) ?? 0;
       this.passCounts.set(own, skip + 1);

@@ -337,11 +337,14 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   /**
    * The largest clock drift of the run in each direction, in parts per million. A freeze counts as a million
-   * slow.
+   * slow. The clocks of clients do not count.
    */
   get clocks(): { readonly fastestPpm: number; readonly slowestPpm: number } {
-    const drifts = this.record.map((each) => (each.kind === 'clockDrift' ? each.ppm : 0));
-    const froze = this.record.some(({ kind }) => kind === 'clockFreeze');
+    const faults = this.record.filter(
+      (each) => 'member' in each && this.lanes[each.member]?.kind !== 'client',
+    );
+    const drifts = faults.map((each) => (each.kind === 'clockDrift' ? each.ppm : 0));
+    const froze = faults.some(({ kind }) => kind === 'clockFreeze');
     const slowestPpm = drifts.reduce((most, ppm) => Math.max(most, -ppm), 0);
     return {
       fastestPpm: drifts.reduce((most, ppm) => Math.max(most, ppm), 0),
@@ -449,7 +452,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     let policy: DiskPolicy | undefined;
     for (const { target, number } of this.referencesOf(action)) {
       const name = this.world.nameOf(number);
-      const isMachine = this.isMachine(number);
+      const isMachine = this.world.endpoints[number] instanceof VirtualMachine;
       if (target === 'client' && owner?.isPrimary === false)
         reject(`c${number} is not a client of ${owner.name}, which is not the scenario's \`primary\`.`);
       if (target === 'client' && owner?.providesClients === false)
@@ -458,7 +461,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
         );
       if (target === 'member' && owner?.machines.includes(number) === false)
         reject(`${name} is not a machine of ${owner.name}.`);
-      if (selectsTypes && isMachine && this.hooksOf(number)?.hasTypedMessages !== true)
+      const isOwnClient = this.lanes[number]?.kind === 'client' && !this.runsPrograms(number);
+      if (selectsTypes && !isOwnClient && this.hooksOf(number)?.hasTypedMessages !== true)
         reject(`\`only\` selects raft messages, and ${name} exchanges none: leave it out.`);
       if (target !== 'machine') continue;
       if (!isMachine) reject(notAMachine(name));
@@ -527,8 +531,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     return this.world.dns.resolve(name);
   }
 
-  isMachine(endpoint: number): boolean {
-    return this.world.endpoints[endpoint] instanceof VirtualMachine;
+  runsPrograms(endpoint: number): boolean {
+    return this.world.endpoints[endpoint] instanceof ProcessMachine;
   }
 
   isExempt(machine: number): boolean {

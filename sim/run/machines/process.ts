@@ -32,7 +32,7 @@ import type { CallFacts, Recorder } from '../world/recorder.ts';
 import type { ProcessSnapshot, RuntimeWaits } from '../world/snapshot.ts';
 import { VirtualMachine } from './machine.ts';
 import { noteSpin, readJavaScriptStack, turnEventsMax, turns } from './spin.ts';
-import { assertionOf, reportAssertion } from './thrown.ts';
+import { assertionOf, assertionsHold, reportAssertion } from './thrown.ts';
 import { checkStatus, type NodeStatus, onStatus, statusInLog } from './status.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import { type World, WorldEvent } from '../world/world.ts';
@@ -653,26 +653,10 @@ export class ProcessHost {
 
   /** Reports an uncaught error as a violation, with the user's line. */
   reportUncaught(error: Pick<Error, 'name' | 'message' | 'stack'>): void {
-    const { name, message } = error;
-    const stack = framesAfterMessage(error);
-    const assertion = this.machine.isClient && assertionOf(error);
-    if (assertion) return reportAssertion(this.world, this.machine.number, assertion, stack);
-    const { cause } = this.machine;
-    this.hasCrashed = true;
-    this.world.report(
-      noFailure,
-      about('uncaughtError').msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
-        machine: this.name,
-        name,
-        text: message,
-        escape: '',
-      }),
-      {
-        ...this.causeOfFailure(locate(stack), { error: name }),
-        details: formatUserFrames(stack).slice(0, framesShown).map(verbatim),
-        evidence: cause < 0 ? [] : [cause],
-      },
-    );
+    const { number, cause } = this.machine;
+    const identify: ProcessHost['causeOfFailure'] = (...args) => this.causeOfFailure(...args);
+    if (reportThrown(this.world, { lane: number, name: this.name, cause, identify }, error) === noFailure)
+      this.hasCrashed = true;
   }
 
   /**
@@ -701,7 +685,7 @@ export class ProcessHost {
       if (isUsageError(error)) throw error;
       // The program caught ProcessEnded and threw something else. A real one would not have got that far.
       if (this.wasInterrupted) return;
-      this.reportUncaught(error instanceof Error ? error : { name: typeof error, message: dataText(error) });
+      this.reportUncaught(asError(error));
       this.exit(1);
     } finally {
       // The turn has ended just as it was found to spin. The abort must not land outside it.
@@ -710,6 +694,46 @@ export class ProcessHost {
       this.world.runningMachine = outer;
     }
   }
+}
+
+/** Describes a thrown value of any type as an error. */
+export function asError(thrown: unknown): Pick<Error, 'name' | 'message' | 'stack'> {
+  return thrown instanceof Error ? thrown : { name: typeof thrown, message: dataText(thrown) };
+}
+
+/** The process that has thrown an error. */
+interface Thrower {
+  readonly lane: number;
+  readonly name: string;
+  /** The trace event of the input that it was handling, or -1. */
+  readonly cause: number;
+  readonly identify: ProcessHost['causeOfFailure'];
+}
+
+/** Reports an uncaught error as a client's failed assertion, or else as a crash. Returns the property. */
+export function reportThrown(
+  world: World,
+  { lane, name: machine, cause, identify }: Thrower,
+  error: Pick<Error, 'name' | 'message' | 'stack'>,
+): Property {
+  const { name, message: text } = error;
+  const stack = framesAfterMessage(error);
+  const assertion = world.lanes[lane]?.kind === 'client' && assertionOf(error);
+  if (assertion) {
+    reportAssertion(world, lane, assertion, stack);
+    return assertionsHold;
+  }
+  const fields = { machine, name, text, escape: '' };
+  world.report(
+    noFailure,
+    about('uncaughtError').msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', fields),
+    {
+      ...identify(locate(stack), { error: name }),
+      details: formatUserFrames(stack).slice(0, framesShown).map(verbatim),
+      evidence: cause < 0 ? [] : [cause],
+    },
+  );
+  return noFailure;
 }
 
 /** Returns whether the value is a Promise, and silences its rejection, which would end the whole command. */

@@ -29,6 +29,7 @@ import { majorityStrategy } from './failover_groups.ts';
 import { watchInvariant } from '../verdict/properties_hold.ts';
 import { paced } from '../workload/pace.ts';
 import { limitOperations } from '../workload/partial_workload.ts';
+import { startScripts } from '../workload/start_scripts.ts';
 import { programScript, type WorkloadRuntime } from '../workload/workload_program.ts';
 import type { World } from '../world/world.ts';
 
@@ -133,14 +134,14 @@ function startWorkload(run: RunParts): void {
   const { request, world, clients, input, program } = run;
   const { workload } = request.scenario;
   if (workload === undefined) return;
-  clients.start((client, number) => {
+  startScripts(world, clients, 'workload', (client, number) => {
     input?.giveTo(client as object);
     const kept = request.load?.find((each) => each.client === number)?.operations;
     if (typeof workload === 'object') return programScript(program as WorkloadRuntime, 'workload', kept);
     run.scriptedClients.push(client as object);
     const script = workload(client);
     return paced(kept ? limitOperations(script, kept, () => world.scheduler.nowNs) : script, world);
-  }, 'workload');
+  });
 }
 
 /** Returns the nemesis and the options for the single faults. They ignore a script. */

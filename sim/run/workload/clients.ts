@@ -129,6 +129,8 @@ export interface ClientPool<ScriptClient> {
   start(workload: (client: ScriptClient, number: number) => Script, phase: WorkloadPhase): void;
   /** Ends the workload after the faults. Returns whether all scripts finished within `windDownMs`. */
   finish(windDownMs: number): boolean;
+  /** Stops the background work of a client whose script has thrown, such as its renewals of leases. */
+  abort?(number: number): void;
   /** Whether any script of the `workload` phase did more than sleep. */
   hasRequested(): boolean;
   /** The operations for the scenario's `model` and its properties, in the order of their calls. */
@@ -360,8 +362,11 @@ export class ScriptClients implements ClientPool<Client> {
         });
       },
       sleep,
-      log: (topic, fields) =>
-        world.addClientLog(number, topic, copyLogFields(fields), this.machines[number - 1]?.cause),
+      log: (topic, fields) => {
+        const machine = this.machines[number - 1];
+        const line = world.addClientLog(number, topic, copyLogFields(fields), machine?.cause);
+        machine?.hosts[0]?.boundary('log', '', line);
+      },
     };
   }
 

@@ -16,6 +16,7 @@ import { argument, Kind, statusNames } from '../../trace/kinds.ts';
 import type { Property, Violation } from '../../trace/violation.ts';
 import { type Script, until } from '../../world/script.ts';
 import type { ClientPool } from './clients.ts';
+import { startScripts } from './start_scripts.ts';
 import { noFailure } from '../machines/process.ts';
 import { assertionsHold } from '../machines/thrown.ts';
 import type { World } from '../world/world.ts';
@@ -103,10 +104,10 @@ export class WorkloadPhases {
     const running = new Set(Array.from({ length: world.sizes.clients }, (_, i) => i + 1));
     const names = (): string[] => [...running].map((number) => `c${number}`);
     if (this.scripts.checksOwnPhases !== true) world.declare(property);
-    this.clients.start(function* (client, number) {
+    startScripts(world, this.clients, phase, function* (client, number) {
       if (phase === 'finalReads' || number === 1) yield* script(client);
       running.delete(number);
-    }, phase);
+    });
     const findFailure = (): Violation | undefined =>
       world.violations
         .slice(before.found)

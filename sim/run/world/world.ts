@@ -669,18 +669,21 @@ export class World implements Topology {
   /**
    * Records a `client.log` call. The caller must not change `data` afterwards. In the trace it is an
    * annotation such as `c1 gone {"key":"a"}`, which the viewer draws as a tick on the client's lane.
+   * Returns the logged line.
    * @internal
    */
-  addClientLog(client: number, topic: string, data?: object, cause = -1): void {
+  addClientLog(client: number, topic: string, data?: object, cause = -1): string {
     const json = toExactJson(data ?? null);
+    const text = data === undefined ? topic : `${topic} ${json}`;
     this.clientLogCount++;
     this.logs.add({
       machine: `c${client}`,
       atNs: this.scheduler.nowNs,
-      text: data === undefined ? topic : `${topic} ${json}`,
+      text,
       data: data ?? {},
       event: this.addEvent('note', `c${client} ${topic} ${json}`, cause),
     });
+    return text;
   }
 
   /**

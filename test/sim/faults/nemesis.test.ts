@@ -77,7 +77,6 @@ describe('the nemesis of a mixed scenario', () => {
     ['app is 2 machines', (nemesis) => nemesis.isUp('app')],
     ['app-1, which is not a machine of etcd', (nemesis) => nemesis.flood('app-1', 1)],
     ['app-1 is not a machine of etcd', (nemesis) => nemesis.commitIndex('app-1')],
-    ['c1 is a client without a process', (nemesis) => nemesis.crash('c1')],
     ['c1 is not a client of etcd', (nemesis) => nemesis.vanish(1), 'app'],
     ['`only` selects raft messages', (nemesis) => nemesis.hold('app', 'etcd', ['MsgApp'])],
     ['different disk policy', (nemesis) => nemesis.swapDisks('n1', 'app-1')],

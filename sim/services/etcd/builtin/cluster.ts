@@ -127,22 +127,13 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
       case Ev.machineTask:
       case Ev.diskDone:
       case Ev.syncCallback:
-        this.process(target).onEvent(kind, a, b, payload);
+        this.clusterState.world.endpoints[target]?.onEvent(kind, a, b, payload, target);
         return;
       case Ev.request:
         this.deliverRequest(target, a, b, payload as RequestEnvelope);
         return;
       case Ev.response:
         this.deliverResponse(target, a, b, payload as ResponseEnvelope);
-        return;
-      case Ev.clientTimer:
-        this.client(target).timer(a, b);
-        return;
-      case Ev.clientWake:
-        this.client(target).wake(a);
-        return;
-      case Ev.clientTake:
-        this.client(target).takeOne(a);
         return;
       default:
         this.dispatchRare(kind, target, a, b, payload);
@@ -151,7 +142,8 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
 
   private dispatchRare(kind: number, target: number, a: number, b: number, payload: unknown): void {
     if (kind === Ev.boot) {
-      if (!this.copies.postponesStart(target, b)) this.process(target).onEvent(kind, a, b, payload);
+      if (target > this.processes.length) this.client(target).machine.onEvent(kind, a, b, payload);
+      else if (!this.copies.postponesStart(target, b)) this.process(target).onEvent(kind, a, b, payload);
     } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
     else if (kind === Ev.peerRequest) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
     else if (kind === Ev.peerResponse)

@@ -29,6 +29,7 @@ import {
 } from '../checkers/history/etcd_history.ts';
 import type { KvInput } from '../../../checkers/history/registers.ts';
 import type { WorkloadPhase } from '../../../run/workload/clients.ts';
+import type { VirtualMachine } from '../../../run/machines/machine.ts';
 import { argumentMax } from '../../../trace/codec.ts';
 import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../../trace/kinds.ts';
 import { isGrpcRejection } from '../../../trace/summary/served.ts';
@@ -105,7 +106,9 @@ export class CallRecorder implements ClientObserver {
   private readonly history: CallHistory;
   private readonly endpoint: number;
   private readonly client: string;
-  private readonly connectedSinceNs: () => number;
+  /** The client's own clock, by which its timeouts are checked. The history has the true time. */
+  private readonly clock: VirtualMachine['clock'];
+  private readonly unblockedNs: () => number;
   private readonly open = new Map<CallId, PendingCall>();
   private readonly watches = new Map<WatchId, RecordedWatch>();
   /** For each watch that the script has not canceled, how many of its responses the script has read. */
@@ -133,20 +136,21 @@ export class CallRecorder implements ClientObserver {
   } | null = null;
 
   /**
-   * `number` is the client's number in the run. `process` is the logical process under which the history
-   * records the script's first call.
+   * `process` is the logical process under which the history records the script's first call. `unblockedNs`
+   * returns the time since which the client has had a connection and has not been paused.
    */
   constructor(
     clusterState: ClusterState,
     history: CallHistory,
-    number: number,
+    machine: VirtualMachine,
     process: number,
-    connectedSinceNs: () => number,
+    unblockedNs: () => number,
   ) {
-    this.connectedSinceNs = connectedSinceNs;
+    this.unblockedNs = unblockedNs;
     this.clusterState = clusterState;
     this.history = history;
-    this.endpoint = clusterState.world.endpointOfClient(number);
+    this.endpoint = machine.number;
+    this.clock = machine.clock;
     this.client = clusterState.world.nameOf(this.endpoint);
     this.process = process;
   }
@@ -225,7 +229,7 @@ export class CallRecorder implements ClientObserver {
       isInjected: injected !== null,
       attempts: new Attempts(
         request,
-        start.callNs,
+        this.clock.nowNs(),
         timeoutNs,
         options.endpoint !== undefined || by.kind === 'keeper',
       ),
@@ -243,7 +247,7 @@ export class CallRecorder implements ClientObserver {
   /** Called before the client handles a response. Null means that the connection was refused. */
   onResponse(attempt: RequestId, response: ClientResponse | null): void {
     for (const { attempts } of this.open.values())
-      if (attempts.inFlight === attempt) attempts.onResponse(response, this.clusterState.scheduler.nowNs);
+      if (attempts.inFlight === attempt) attempts.onResponse(response, this.clock.nowNs());
   }
 
   /**
@@ -269,7 +273,7 @@ export class CallRecorder implements ClientObserver {
     for (const [keeper, { open, untilNs }] of this.kept) {
       const state = stateOf(keeper);
       if (state.kind !== 'kept') this.kept.delete(keeper);
-      if (state.kind === 'lost' && state.reason === 'silent' && this.clusterState.scheduler.nowNs < untilNs)
+      if (state.kind === 'lost' && state.reason === 'silent' && this.clock.nowNs() < untilNs)
         this.reportProblem(open, (context) =>
           msg(
             'client/lease-abandoned',
@@ -344,16 +348,16 @@ export class CallRecorder implements ClientObserver {
     this.open.delete(id);
     const sequence = this.history.nextSequence();
     const { record } = open;
-    const { nowNs } = this.clusterState.scheduler;
+    const nowNs = this.clock.nowNs();
     if (open.by.kind === 'client') this.signedInNs = nowNs;
     if (outcome.status !== 'ok')
       this.reportProblem(
         open,
-        open.attempts.onGivenUp(outcome.status, nowNs, Math.max(this.signedInNs, this.connectedSinceNs())),
+        open.attempts.onGivenUp(outcome.status, nowNs, Math.max(this.signedInNs, this.unblockedNs())),
       );
     else if (open.by.kind === 'keeper' && outcome.response.kind === 'lease_keep_alive')
       this.renewed = { open, keeper: open.by.keeper, ttlSeconds: outcome.response.lease_keep_alive.TTL };
-    record.returnNs = nowNs;
+    record.returnNs = this.clusterState.scheduler.nowNs;
     record.returnSequence = sequence;
     record.outcome = outcome;
     if (open.ofWorkload !== null) this.clusterState.facts.operations[outcome.status]++;

@@ -2,12 +2,15 @@
  * A simulated etcd client. It runs the client library from core/ on the simulated clock and network, driven
  * by a workload script. The nemesis or the user can also inject calls. All requests and responses are
  * recorded (see call_recorder.ts).
+ *
+ * Every input passes through the client's machine (client_machine.ts), which holds it back during a pause.
+ * A restart creates a new library instance, and runs the script from its beginning.
  */
 import * as z from 'zod';
 import { checkInput, UsageError, wholeNumber } from '../../../base/input.ts';
 import { connectionLost, errorFromMessage } from '../../../../core/api/errors.ts';
 import type { LeaseKeepAliveResponse } from '../../../../core/api/lease.ts';
-import { type ClientRequest, rpcs } from '../../../../core/api/rpcs.ts';
+import { type ClientRequest, type ClientResponse, rpcs } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest } from '../../../../core/api/watch.ts';
 import { assert } from '../../../../core/base/assert.ts';
 import { type ByteString, fromText } from '../../../../core/base/bytes.ts';
@@ -28,7 +31,13 @@ import type { CallId, WaitId } from '../../../../core/client/timers.ts';
 import { Client, type ClientOptions } from '../../../../core/client/client.ts';
 import { bytes, prefixRange } from '../../../../core/client/keys.ts';
 import { withNamespace } from '../../../../core/client/recipes/namespace.ts';
-import { keepAliveRetryMs, nsPerMs, nsPerSecond, watchWindow } from '../../../../core/limits.ts';
+import {
+  keepAliveRetryMs,
+  linuxTcpLimits,
+  nsPerMs,
+  nsPerSecond,
+  watchWindow,
+} from '../../../../core/limits.ts';
 import type { Random, StreamId, Token } from '../../../../core/ports.ts';
 import { revisionOf } from '../checkers/history/etcd_history.ts';
 import type { ClientCall } from '../faults/client.ts';
@@ -60,8 +69,11 @@ import { CallRecorder, type ScriptPhase } from './call_recorder.ts';
 import type { CallResult, WorkloadClient } from '../workload/scenario.ts';
 import type { StreamEnvelope, WatchTransport } from '../builtin/member/streams.ts';
 import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transport.ts';
-import { Ev, type ClusterState } from '../state/cluster_state.ts';
+import type { ClusterState } from '../state/cluster_state.ts';
 import { copyLogFields } from '../../../run/machines/datagrams.ts';
+import { ProcessEnded } from '../../../run/machines/process.ts';
+import { isOperation } from '../../../run/workload/partial_workload.ts';
+import { ClientMachine } from './client_machine.ts';
 
 /** A script that makes this many calls in a row without waiting is assumed to be in an endless loop. */
 const immediateResultsMax = 100_000;
@@ -108,9 +120,12 @@ interface ClientProcess {
 export class ClientActor implements ClientPorts {
   readonly clock: ClientPorts['clock'] = this;
   readonly random: Random;
+  readonly tcpLimits = linuxTcpLimits;
+  readonly machine: ClientMachine;
   readonly workloadClient: WorkloadClient;
   /** The client's number, from 1. */
   readonly number: number;
+  readonly name: string;
   readonly endpoint: number;
   /** Whether the workload script has ended, or was killed with the client's process. */
   finished = false;
@@ -124,13 +139,12 @@ export class ClientActor implements ClientPorts {
   private readonly history: CallHistory;
   private readonly options: ClientOptions;
   private process: ClientProcess;
-  /**
-   * Incremented each time the client's process is killed. Timers that were set in an earlier generation are
-   * ignored.
-   */
-  private generation = 0;
-  /** Whether the process has died and has not been restarted. */
-  isGone = false;
+  /** Whether `vanish` has ended the process, and none has replaced it. */
+  hasVanished = false;
+  /** The script that a restarted process runs. It is null once the script's phase has ended. */
+  private program: { readonly createScript: () => Script; readonly phase: ScriptPhase } | null = null;
+  /** The lease that the process was last granted or has last renewed. */
+  private lease: { readonly ttlMs: number; readonly untilNs: number } | null = null;
   /**
    * The first operation id of the client's current process, or Infinity while the process is dead. Responses
    * to operations with lower ids are dropped.
@@ -203,6 +217,14 @@ export class ClientActor implements ClientPorts {
     this.transport = transport;
     this.number = number;
     this.endpoint = clusterState.world.endpointOfClient(number);
+    this.name = clusterState.world.nameOf(this.endpoint);
+    this.machine = new ClientMachine(clusterState.world, this.endpoint, {
+      onBoot: () => {
+        this.replaceProcess();
+        if (this.program !== null) this.start(this.program.createScript(), this.program.phase);
+      },
+      onEnd: (lostPower) => this.onEnd(lostPower),
+    });
     this.history = history;
     const random = clusterState.world.random.fork(`client/${number}`);
     this.random = random.fork('retry');
@@ -226,20 +248,31 @@ export class ClientActor implements ClientPorts {
    * history.
    */
   private newProcess(process: number): ClientProcess {
-    const recorder = new CallRecorder(
-      this.clusterState,
-      this.history,
-      this.number,
-      process,
-      () => client.balancer.connectedSinceNs,
+    const recorder = new CallRecorder(this.clusterState, this.history, this.machine, process, () =>
+      Math.max(client.balancer.connectedSinceNs, this.machine.resumedNs),
     );
     const client: Client = new Client(this, this.options, recorder);
     return { client, recorder, injectedCalls: new InjectedCalls(client, recorder) };
   }
 
+  /** Whether the process has ended and has not been restarted. */
+  get isGone(): boolean {
+    return !this.machine.isUp;
+  }
+
   /** Whether a call is pending. */
   get busy(): boolean {
-    return this.process.recorder.openCalls > 0;
+    return !this.isGone && this.process.recorder.openCalls > 0;
+  }
+
+  /** The TTL of the newest lease that the process holds, or Infinity if it has none. */
+  get heldTtlMs(): number {
+    return this.lease !== null && this.nowNs() < this.lease.untilNs ? this.lease.ttlMs : Infinity;
+  }
+
+  /** Whether the process reads each watch response as soon as it arrives. */
+  get readsAtOnce(): boolean {
+    return this.takeEveryMs === 0 && !this.isDeaf && !this.machine.paused;
   }
 
   get openWatches(): readonly RecordedWatch[] {
@@ -256,19 +289,27 @@ export class ClientActor implements ClientPorts {
    */
   get unresumedWatch(): RecordedWatch | undefined {
     const { client, recorder } = this.process;
-    if (this.isGone || client.balancer.connectedSinceNs === Infinity) return undefined;
+    if (!this.machine.isPunctual || client.balancer.connectedSinceNs === Infinity) return undefined;
     return recorder.findWatchExcept(this.stream.watches);
   }
 
   // --- Running the workload script
 
+  /** Runs a new script now, and after each restart until `stop`. */
+  install(createScript: () => Script, phase: ScriptPhase): void {
+    this.program = { createScript, phase };
+    if (!this.isGone) this.start(createScript(), phase);
+  }
+
+  /** Runs a script in the current process. */
   start(script: Script, phase: ScriptPhase = 'workload'): void {
     this.process.recorder.phase = phase;
     this.process.recorder.isGenerating = false;
     this.finished = false;
     this.waiting = 0;
-    this.runner = new ScriptRunner(script);
-    this.runScript(this.runner.resume(this.nowNs(), undefined));
+    const runner = new ScriptRunner(script);
+    this.runner = runner;
+    this.runScript(() => runner.resume(this.nowNs(), undefined));
   }
 
   /**
@@ -276,20 +317,31 @@ export class ClientActor implements ClientPorts {
    * open watches keep receiving events.
    */
   stop(): void {
+    this.program = null;
     this.runner = null;
     this.waiting = 0;
     this.process.injectedCalls.stop();
-    this.process.client.stopKeepers();
+    this.machine.deliver(() => this.process.client.stopKeepers());
   }
 
-  wake(wait: number): void {
-    if (this.runner !== null && wait === this.wait) this.runScript(this.runner.wake(this.nowNs()));
+  private wake(wait: number): void {
+    const { runner } = this;
+    if (runner !== null && wait === this.wait) this.runScript(() => runner.wake(this.nowNs()));
   }
 
-  /** Runs the script until it has to wait. */
-  private runScript(first: ScriptWait | null): void {
+  /** Runs the script from `step` on, until it has to wait or a fault ends the process at a boundary. */
+  private runScript(step: () => ScriptWait | null): void {
+    try {
+      this.perform(step());
+    } catch (error) {
+      if (!(error instanceof ProcessEnded)) throw error;
+    }
+  }
+
+  private perform(first: ScriptWait | null): void {
     let wait = first;
-    for (let steps = 0; wait !== null; steps++) {
+    // The script may have caught ProcessEnded.
+    for (let steps = 0; wait !== null && !this.isGone; steps++) {
       assert(
         steps < immediateResultsMax,
         'a script made too many calls without waiting: is it in an endless loop?',
@@ -297,8 +349,8 @@ export class ClientActor implements ClientPorts {
       this.wait++;
       this.hasRequested ||= !isSleep(wait);
       if (isSleep(wait) || isUntil(wait)) {
-        const dueNs = this.nowNs() + wakeDelayNs(wait);
-        this.clusterState.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);
+        const { wait: number } = this;
+        this.machine.setTimer(wakeDelayNs(wait), () => this.wake(number));
         return;
       }
       if (wait.kind === 'request') checkRequest(wait['request']);
@@ -330,7 +382,7 @@ export class ClientActor implements ClientPorts {
 
   /** Whether the script has waited longer than the timeout that it specified. */
   get isOverdue(): boolean {
-    if (this.runner === null || this.waiting === 0) return false;
+    if (this.runner === null || this.waiting === 0 || !this.machine.isPunctual) return false;
     const { timeoutNs = Infinity } = this.lastWait as { readonly timeoutNs?: number };
     return this.nowNs() > this.requestedNs + Math.max(0, timeoutNs);
   }
@@ -341,14 +393,26 @@ export class ClientActor implements ClientPorts {
   }
 
   resume(wait: WaitId, result: unknown): void {
-    if (this.runner === null || wait !== this.waiting) {
+    const { runner } = this;
+    if (runner === null || wait !== this.waiting) {
       if (this.hostileCalls.delete(wait)) this.countHostile(result as Outcome);
       else this.process.injectedCalls.onOutcome(wait, result as Outcome);
       return;
     }
     this.waiting = 0;
     const given = this.waitsForText ? resultOf(result as Outcome) : this.deliverResult(result);
-    this.runScript(this.runner.resume(this.nowNs(), given));
+    this.runScript(() => {
+      if (isOperation(this.lastWait as ScriptWait)) this.passResponse(result as Outcome);
+      return runner.resume(this.nowNs(), given);
+    });
+  }
+
+  /** Passes the boundary before the script handles a response. Its text is `put`, `txn failed` or similar. */
+  private passResponse(outcome: Outcome): void {
+    if (outcome.status !== 'ok') return;
+    const { response } = outcome;
+    const hasFailed = response.kind === 'txn' && !response.txn.succeeded;
+    this.machine.passBoundary('receive', hasFailed ? 'txn failed' : response.kind);
   }
 
   // --- Calls that the nemesis or the user injects
@@ -360,7 +424,7 @@ export class ClientActor implements ClientPorts {
 
   /** Makes an injected call, concurrently with the script. `cause` is the fault's trace event. */
   injectCall(call: ClientCall, cause: number): void {
-    this.process.injectedCalls.injectCall(call, cause);
+    this.machine.deliver(() => this.process.injectedCalls.injectCall(call, cause));
   }
 
   // --- Faults that make the client misbehave
@@ -373,19 +437,26 @@ export class ClientActor implements ClientPorts {
 
   /** Kills the client's process. Members notice only by timeout, as after a power loss. */
   vanish(): void {
-    this.isGone = true;
-    this.generation++;
+    this.hasVanished = true;
+    this.machine.end(true);
+  }
+
+  private onEnd(lostPower: boolean): void {
     this.firstOperation = Infinity;
     this.runner = null;
+    this.lease = null;
     this.finished = true;
     this.unread.length = 0;
     this.hostileCalls.clear();
-    this.transport.watches.clientDown(this.endpoint);
+    this.transport.watches.clientDown(this.endpoint, lostPower);
   }
 
   /** Resets the client's connections. It then ignores the responses and events that are on their way. */
   disconnect(): void {
-    if (this.isGone) return;
+    this.machine.deliver(() => this.resetConnections());
+  }
+
+  private resetConnections(): void {
     const { client, recorder } = this.process;
     // A token names an index of the old log, and a member would hold each request until it got that far.
     client.forgetToken();
@@ -399,23 +470,30 @@ export class ClientActor implements ClientPorts {
 
   /** Ends the backoff for a member (default: all), so that no deadline has to allow for its two minutes. */
   reconnect(member?: number): void {
-    if (!this.isGone)
-      this.process.client.balancer.reconnect(member === undefined ? undefined : nodeId(member));
+    const only = member === undefined ? undefined : nodeId(member);
+    this.machine.deliver(() => this.process.client.balancer.reconnect(only));
   }
 
   /** Replaces the client's endpoints (default: all machines), whatever its script has chosen. */
   setEndpoints(members: readonly number[] = this.options.endpoints): void {
-    if (!this.isGone) this.process.client.begin({ kind: 'setEndpoints', endpoints: members.map(nodeId) });
+    const endpoints = members.map(nodeId);
+    this.machine.deliver(() => this.process.client.begin({ kind: 'setEndpoints', endpoints }));
   }
 
   comeBack(): void {
-    this.isGone = false;
+    this.machine.startProcess();
+    this.replaceProcess();
+  }
+
+  private replaceProcess(): void {
+    this.hasVanished = false;
     this.firstOperation = this.history.nextId();
     this.process = this.newProcess(this.history.newProcess());
   }
 
   sendHostile(first: number, count: number, asAdmin: boolean, cause: number): void {
-    for (let number = first; number < first + count; number++) this.sendOneHostile(number, asAdmin, cause);
+    for (let number = first; number < first + count; number++)
+      this.machine.deliver(() => this.sendOneHostile(number, asAdmin, cause));
   }
 
   /**
@@ -470,18 +548,18 @@ export class ClientActor implements ClientPorts {
   // --- The client library's clock and network, and the events that reach the client
 
   nowNs(): number {
-    return this.clusterState.scheduler.nowNs;
+    return this.machine.clock.nowNs();
   }
 
   armTimer(token: Token, delayNs: number): void {
-    const dueNs = this.nowNs() + delayNs;
-    this.clusterState.scheduler.schedule(dueNs, Ev.clientTimer, this.endpoint, token, this.generation, null);
+    this.machine.setTimer(delayNs, () => this.timer(token));
   }
 
   connect(to: NodeId, events: ConnectionEvents): Connection {
-    const { generation } = this;
+    const { machine } = this;
+    const { incarnation } = machine;
     const ifAlive = (event: keyof ConnectionEvents) => () => {
-      if (generation === this.generation) events[event]();
+      if (incarnation === machine.incarnation) machine.deliver(() => events[event]());
     };
     return this.transport.connect(this.endpoint, to, {
       onAlive: ifAlive('onAlive'),
@@ -490,6 +568,8 @@ export class ClientActor implements ClientPorts {
   }
 
   send(route: Route, attempt: RequestId, request: ClientRequest, call: CallId): void {
+    // The library finishes its turn even if the process has ended at a boundary.
+    if (this.isGone) return;
     const { to, token, isDirect, requiresLeader, stream } = route;
     const { operation, invokeEvent, deadlineNs } = this.process.recorder.invocationOf(call);
     const { endpoint: client } = this;
@@ -557,8 +637,7 @@ export class ClientActor implements ClientPorts {
     if (this.stream.id === stream) this.stream.watches.clear();
   }
 
-  timer(token: Token, generation: number): void {
-    if (generation !== this.generation) return;
+  private timer(token: Token): void {
     const { client, recorder } = this.process;
     client.onTimer(token);
     recorder.onTimer((keeper) => client.keeperState(keeper));
@@ -569,9 +648,10 @@ export class ClientActor implements ClientPorts {
    * their frames.
    */
   frame(envelope: StreamEnvelope): void {
-    if (this.isGone) return;
-    if (envelope.stream === this.leaseStream || (this.takeEveryMs === 0 && !this.isDeaf)) this.take(envelope);
-    else this.unread.push(envelope);
+    this.machine.deliver(() => {
+      if (envelope.stream === this.leaseStream || this.readsAtOnce) this.take(envelope);
+      else this.unread.push(envelope);
+    });
   }
 
   /**
@@ -585,20 +665,21 @@ export class ClientActor implements ClientPorts {
   }
 
   private takeAll(): void {
-    if (!this.isDeaf) for (const envelope of this.unread.splice(0)) this.take(envelope);
+    if (this.isDeaf) return;
+    for (const envelope of this.unread.splice(0)) this.machine.deliver(() => this.take(envelope));
   }
 
   /** Reads one queued frame, unless the interval has changed since this read was scheduled. */
-  takeOne(pace: number): void {
+  private takeOne(pace: number): void {
     if (pace !== this.pace) return;
-    const envelope = this.isDeaf ? undefined : this.unread.shift();
+    const envelope = this.isDeaf || this.machine.paused ? undefined : this.unread.shift();
     if (envelope !== undefined) this.take(envelope);
     this.scheduleTake();
   }
 
   private scheduleTake(): void {
-    const dueNs = this.nowNs() + this.takeEveryMs * nsPerMs;
-    this.clusterState.scheduler.schedule(dueNs, Ev.clientTake, this.endpoint, this.pace, 0, null);
+    const { pace } = this;
+    this.clusterState.world.after(this.takeEveryMs * nsPerMs, () => this.takeOne(pace));
   }
 
   private take({ stream, frame }: StreamEnvelope): void {
@@ -615,15 +696,26 @@ export class ClientActor implements ClientPorts {
   }
 
   response(envelope: ResponseEnvelope): void {
+    this.machine.deliver(() => this.handleResponse(envelope));
+  }
+
+  private handleResponse(envelope: ResponseEnvelope): void {
     const { call, operation, response } = envelope;
     if (this.isDeaf && this.renewals.has(call)) this.unreadRenewals.push(envelope);
     if (this.isDeaf || operation < this.firstOperation) return;
     if (response !== null && response.kind !== 'error')
       this.revision = Math.max(this.revision, revisionOf(response) ?? 0);
+    if (response !== null) this.noteLease(response);
     this.process.recorder.onResponse(call, response);
     if (response === null) this.process.client.onRefused(call);
     else this.process.client.onResponse(call, response);
     if (response?.kind === 'lease_keep_alive') this.renewed(call, response.lease_keep_alive);
+  }
+
+  private noteLease(response: ClientResponse): void {
+    if (response.kind !== 'lease_grant' && response.kind !== 'lease_keep_alive') return;
+    const { TTL } = response.kind === 'lease_grant' ? response.lease_grant : response.lease_keep_alive;
+    if (TTL > 0) this.lease = { ttlMs: TTL * 1000, untilNs: this.nowNs() + TTL * nsPerSecond };
   }
 
   /**
@@ -660,7 +752,7 @@ export class ClientActor implements ClientPorts {
       if (this.nowNs() <= dueNs) continue;
       if (this.isGone || this.process.client.keptUntilNs(lease) < this.nowNs())
         this.nextRenewals.delete(lease);
-      else if (respondedNs >= fromNs) late.push(lease);
+      else if (respondedNs >= fromNs && this.machine.isPunctual) late.push(lease);
     }
     return late;
   }
@@ -680,7 +772,10 @@ export class ClientActor implements ClientPorts {
       },
       v2: (member, request) => this.clusterState.v2.call(number, member, request),
       v2Watch: (member, request) => this.clusterState.v2Watches.begin(number, member, request),
-      log: (topic, fields) => this.clusterState.world.addClientLog(number, topic, copyLogFields(fields)),
+      log: (topic, fields) => {
+        const line = this.clusterState.world.addClientLog(number, topic, copyLogFields(fields));
+        this.machine.passBoundary('log', line);
+      },
       markAsGenerating: () => {
         this.process.recorder.isGenerating = true;
       },

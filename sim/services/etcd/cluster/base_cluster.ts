@@ -100,7 +100,7 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     // A narrow window makes a member wait a round trip for every few responses.
     clusterState.readsAtOnce = (endpoint) =>
       !clusterState.hasChanged('clientWatchWindow') &&
-      this.clients.some((each) => each.endpoint === endpoint && each.takeEveryMs === 0 && !each.isDeaf);
+      this.clients.some((each) => each.endpoint === endpoint && each.readsAtOnce);
     clusterState.onInternalRequest = (member, request) =>
       this.history.addInternalRequest(`n${member}`, request, clusterState.scheduler.nowNs);
   }

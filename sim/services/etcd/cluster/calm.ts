@@ -179,7 +179,8 @@ export class CalmTracker implements Calm {
     if (disturbs === 'nothing' || kind === checkMajority.kind) return;
     const { nowNs } = this.cluster.clusterState.scheduler;
     this.hasHadFault = true;
-    if (typeof member !== 'number' || disturbs === 'cluster') this.networkNs = nowNs;
+    const hitsClient = this.cluster.clients.some(({ endpoint }) => endpoint === member);
+    if (typeof member !== 'number' || disturbs === 'cluster' || hitsClient) this.networkNs = nowNs;
     else if (member < this.ownNs.length) {
       this.faulted.add(member);
       this.ownNs[member] = Math.max(this.ownNs[member] as number, nowNs);

@@ -11,6 +11,7 @@ import { withPrefix } from '../clients/client_actor.ts';
 import { describeSend, explainViolation } from '../explain/violation.ts';
 import { failpointStrategies } from './failpoint_strategies.ts';
 import { checkClusterHistory } from './history_checks.ts';
+import { leaseStrategy } from './lease_strategy.ts';
 import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
 import { memberToQuery, queryKeys } from './query.ts';
 import { heal, Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
@@ -85,6 +86,9 @@ export function createInstance(
             percent: failpointsPercent,
             electionMs: clusterState.timing.electionMs,
           })),
+      ...(context.nemesisOptions === null || cluster.clients.length === 0
+        ? []
+        : [leaseStrategy(createNemesis('leases'), cluster.clients, context.nemesisOptions)]),
     ],
     recoveryGoals: (step, workloadContinues) => recovery.goals(step, workloadContinues),
     checkMajority: (state, isRoutine) => recovery.bareMajority(state, isRoutine),
@@ -116,7 +120,7 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
         client.hasRequested = false;
         const { workloadClient, number } = client;
         const own = prefix === '' ? workloadClient : withPrefix(workloadClient, prefix);
-        client.start(workload(own, number), phase);
+        client.install(() => workload(own, number), phase);
       }
     },
     finish(windDownMs) {
@@ -130,6 +134,7 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
       for (const client of clients) client.stop();
       return hasWoundDown;
     },
+    abort: (number) => cluster.clients[number - 1]?.stop(),
     hasRequested: () => recovery.hasRequested,
     unscriptedOperations: cluster.history.unscripted,
     history: () => history.list(),

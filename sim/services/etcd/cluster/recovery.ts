@@ -25,6 +25,7 @@ import type { BaseCluster } from './base_cluster.ts';
 import { clientTimeoutMs } from '../state/limits.ts';
 import { type ClientActor, textCall } from '../clients/client_actor.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { bootDelayNs } from '../../../run/machines/machine.ts';
 import type { RecoveryGoal, RecoveryScript } from '../../../run/recovery/goals.ts';
 import {
   type RecoveryStep,
@@ -359,6 +360,11 @@ export function* heal(
 ): RecoveryScript<void> {
   const { injector } = cluster;
   injector.restore();
+  for (const { machine, endpoint: member } of cluster.clients) {
+    injector.restoreMachine(member);
+    if (machine.paused) injector.applyUnrecorded({ kind: 'resume', member });
+    if (machine.canStart) injector.applyUnrecorded({ kind: 'restart', member });
+  }
   for (const members of cluster.copies.swappedPairs()) {
     if (!members.every((member) => only.includes(member))) continue;
     for (const member of members) if (cluster.disk(member).hasUnsynced()) powerOff(cluster, member);
@@ -393,6 +399,7 @@ export function* heal(
   yield waitAtMost(timing.stopMs, () => !stopping.some(({ isTerminating }) => isTerminating));
   for (const { number: member, canStart } of stopping)
     if (canStart) injector.applyUnrecorded({ kind: 'restart', member });
+  yield waitAtMost(bootDelayNs / nsPerMs, () => !cluster.clients.some(({ machine }) => machine.booting));
   for (const client of cluster.clients) client.reconnect();
 }
 

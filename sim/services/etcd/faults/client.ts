@@ -8,7 +8,7 @@
  *     deafClient          keeps sending requests but reads no responses
  *     vanish, comeBack    its process dies during a call; a new process replaces it
  *
- * A misbehaving client must not affect what the other clients observe.
+ * The generic faults of processes and clocks apply to clients too. A misbehaving client must not affect what the other clients observe.
  */
 import * as z from 'zod';
 import { checkInput, typeBy, wholeNumber } from '../../../base/input.ts';
@@ -431,7 +431,7 @@ const vanish = etcdFault('vanish', { client: aClient })({
   disturbs: 'cluster',
   kindLabel: msg('family/vanish', 'lost client'),
   whyNotDrawn: needsBuiltInClients,
-  hasEffect: (world, action) => world.client(action.client).busy && !world.client(action.client).isGone,
+  hasEffect: (world, action) => world.client(action.client).busy,
   apply: (world, action) => world.client(action.client).vanish(),
   describe: ({ client }) => msg('fault/vanish', 'c{client} dies during a call', { client }),
   flag: (actions) => {
@@ -458,7 +458,9 @@ const comeBack = etcdFault('comeBack', { client: aClient })({
   hasEffect: (world, action) => world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).comeBack(),
   restores: ({ clients }) =>
-    clients.filter(({ isGone }) => isGone).map(({ number }) => ({ kind: 'comeBack', client: number })),
+    clients
+      .filter(({ hasVanished }) => hasVanished)
+      .map(({ number }) => ({ kind: 'comeBack', client: number })),
   describe: ({ client }) => msg('fault/come-back', 'c{client} restarts as a new process', { client }),
   flag: ([{ client }]) =>
     faultLabel(

@@ -135,6 +135,8 @@ export interface ClientMachine {
   readonly busy: boolean;
   /** Whether the client's process has died. */
   readonly isGone: boolean;
+  /** Whether `vanish` is the reason. */
+  readonly hasVanished: boolean;
   vanish(): void;
   comeBack(): void;
 }

@@ -221,30 +221,18 @@ export const Ev = {
   request: ownEvents + 2,
   /** target: client endpoint, a: send event, b: member, payload: ResponseEnvelope */
   response: ownEvents + 3,
-  /** target: client endpoint, a: timer token, b: the generation of its process */
-  clientTimer: ownEvents + 4,
-  /**
-   * A client's script wakes from a sleep. target: client endpoint, a: a counter that identifies the sleep, so
-   * that outdated events are ignored
-   */
-  clientWake: ownEvents + 5,
   /** target: member, a: send event, b: sender, payload: SnapshotEnvelope */
-  snapshot: ownEvents + 6,
+  snapshot: ownEvents + 4,
   /** target: sender, a: receiver, b: the sender's incarnation, payload: whether the snapshot arrived */
-  snapshotSent: ownEvents + 7,
+  snapshotSent: ownEvents + 5,
   /** target: member, a: send event, b: caller, payload: PeerCallEnvelope */
-  peerRequest: ownEvents + 8,
+  peerRequest: ownEvents + 6,
   /** target: caller, a: send event, b: the caller's incarnation, payload: PeerResponseEnvelope */
-  peerResponse: ownEvents + 9,
+  peerResponse: ownEvents + 7,
   /** target: member or client, payload: StreamEnvelope */
-  stream: ownEvents + 10,
-  /**
-   * A slow client reads its next watch frame. target: client endpoint, a: a counter that changes with the
-   * client's read interval, so that outdated events are ignored
-   */
-  clientTake: ownEvents + 11,
+  stream: ownEvents + 8,
   /** target: receiver, a: send event, b: sender, payload: DamagedFrame */
-  corrupted: ownEvents + 12,
+  corrupted: ownEvents + 9,
 } as const;
 
 /** The cluster's membership, as of the newest change that any member has applied. */

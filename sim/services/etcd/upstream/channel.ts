@@ -23,7 +23,7 @@ import {
 import { type ByteString, toBytes } from '../../../../core/base/bytes.ts';
 import type { ConnectionEvents } from '../../../../core/client/balancer.ts';
 import type { Route } from '../../../../core/client/calls.ts';
-import { nsPerMs } from '../../../../core/limits.ts';
+import { linuxTcpLimits, nsPerMs } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/world/tcp_bridge.ts';
 import type { World } from '../../../run/world/world.ts';
 import { TcpSockets } from '../../../world/tcp.ts';
@@ -84,9 +84,7 @@ export interface LeaseCall {
   cancel(): void;
 }
 
-/**
- * The connections of one endpoint. They do not belong to a process, so no fault but the network's hits them.
- */
+/** The connections of one endpoint. They keep working while a client is paused, as its kernel would. */
 export class Channel {
   private readonly world: World;
   private readonly machine: { readonly number: number; cause: number };
@@ -241,13 +239,13 @@ export class Channel {
 
   /** Opens the connection for the calls that are not direct. */
   connect(machine: number, events: ConnectionEvents): GrpcConnection {
-    const connection = this.dial(machine, null);
+    const connection = this.dial(machine, linuxTcpLimits.keepAlive);
     connection.events = events;
     this.balanced.set(machine, connection);
     return connection;
   }
 
-  private dial(machine: number, probes: KeepAlive | null): GrpcConnection {
+  private dial(machine: number, probes: KeepAlive): GrpcConnection {
     const socket = this.sockets.connect({ machine, port: clientPort });
     socket.setKeepAlive(probes);
     channelPaths.add(socket.path);

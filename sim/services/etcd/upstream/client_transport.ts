@@ -36,7 +36,7 @@ export class GrpcTransport implements ClientTransport {
     open: (client, route, window) => this.openStream(client, route, window),
     openForLeases: (client, route) => this.openLeaseStream(client, route),
     toMember: (stream, frame) => this.sendFrame(stream, frame),
-    clientDown: (client) => this.dropClient(client),
+    clientDown: (client, lostPower) => this.dropClient(client, lostPower),
   };
   /** Decodes the calls for the trace. The members' sockets need it too. */
   readonly calls = new CallTraffic();
@@ -171,9 +171,9 @@ export class GrpcTransport implements ClientTransport {
     }
   }
 
-  /** The client's machine loses power, so the members are not notified. */
-  private dropClient(client: number): void {
-    tcpOf(this.clusterState.world).powerOff(client);
+  /** Closes the connections of a client whose process has ended. A power loss does not notify the members. */
+  private dropClient(client: number, lostPower: boolean): void {
+    if (lostPower) tcpOf(this.clusterState.world).powerOff(client);
     this.channels.get(client)?.close();
     this.channels.delete(client);
   }

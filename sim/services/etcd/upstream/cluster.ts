@@ -17,7 +17,7 @@ import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import type { ProcessHost, Runtime } from '../../../run/machines/process.ts';
-import type { Endpoint, World } from '../../../run/world/world.ts';
+import type { World } from '../../../run/world/world.ts';
 import type { Hook } from '../../../runtimes/go/patch.ts';
 import { GoRuntime } from '../../../runtimes/go/runtime.ts';
 import type { Exchange } from '../checkers/api/exchanges.ts';
@@ -25,7 +25,7 @@ import { BaseCluster, type Respond } from '../cluster/base_cluster.ts';
 import { type ClientActor, ignoredCall } from '../clients/client_actor.ts';
 import type { EtcdFaultContext } from '../faults/context.ts';
 import { adminRequest, machineAt } from '../state/machine.ts';
-import { type CommittedEntry, Ev, ClusterState, type ClusterStateOptions } from '../state/cluster_state.ts';
+import { type CommittedEntry, ClusterState, type ClusterStateOptions } from '../state/cluster_state.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { GrpcTransport } from './client_transport.ts';
 import { WrittenEntries } from './database_invariants.ts';
@@ -70,7 +70,7 @@ function rejectV2(): never {
 }
 
 /** The members and clients of one run. */
-export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements Endpoint {
+export class UpstreamCluster extends BaseCluster<UpstreamMachine> {
   readonly faultContext: EtcdFaultContext;
   readonly programCalls = new ProgramCalls(this);
   /** The token of the simulator's own requests, once one of them has needed it. */
@@ -146,7 +146,6 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     // Releases hash the tombstones at a compacted revision differently.
     this.mayHashDifferently = (revision) =>
       runtimes.size > 1 || (evidence.emptyRevisions.has(revision) && issues.avoids('emptyHash'));
-    for (const { endpoint } of this.clients) world.routes[endpoint] = this;
     world.boundaries.listen((boundary) => machines[boundary.machine - 1]?.onBoundary(boundary));
     world.observe(() => {
       if (this.hasNewViolations) this.traceViolations();
@@ -228,13 +227,6 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     if (number > options.members) return memberFlags(number, [...new Set([...roster.members, number])], true);
     const initial = Array.from({ length: options.members }, (_, i) => i + 1);
     return memberFlags(number, initial, false);
-  }
-
-  /** Handles the timers of the clients. Everything else reaches them through their sockets. */
-  onEvent(kind: number, a: number, b: number, _payload: unknown, target: number): void {
-    if (kind === Ev.clientTimer) this.client(target).timer(a, b);
-    else if (kind === Ev.clientWake) this.client(target).wake(a);
-    else if (kind === Ev.clientTake) this.client(target).takeOne(a);
   }
 
   /** Checks that a member has applied what was committed before a linearizable read that it has served. */

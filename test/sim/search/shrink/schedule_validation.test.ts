@@ -124,10 +124,10 @@ describe('a fault schedule', () => {
   });
 
   it('is rejected before the run starts if a fault has an invalid target', () => {
-    const faultSchedule: ScheduledFault[] = [{ atNs: 1_000_000, kind: 'pause', member: 6 }];
+    const faultSchedule: ScheduledFault[] = [{ atNs: 1_000_000, kind: 'pause', member: 6, process: 'x' }];
     for (const start of [runScenario, openRun]) {
       expect(() => start({ scenario: leaderIsolated, seed: '1', faultSchedule })).toThrow(
-        'fault 1 (pause): c1 is a client without a process, disk or clock',
+        'fault 1 (pause): c1 has no process "x"',
       );
     }
   });

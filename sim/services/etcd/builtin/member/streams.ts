@@ -248,8 +248,13 @@ export class WatchTransport {
     for (const [id, stream] of this.streams) if (stream.member === member) this.break(id, stream);
   }
 
-  clientDown(client: number): void {
-    for (const [id, stream] of this.streams) if (stream.client === client) this.break(id, stream);
+  /** Ends the streams of a client whose process has ended. Its kernel closes them, unless it lost power. */
+  clientDown(client: number, lostPower: boolean): void {
+    for (const [id, stream] of this.streams) {
+      if (stream.client !== client) continue;
+      if (lostPower) this.break(id, stream);
+      else this.toMember(id, { kind: 'closed', reason: 'connection lost' });
+    }
   }
 }
 
