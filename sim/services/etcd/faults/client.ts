@@ -8,7 +8,8 @@
  *     deafClient          keeps sending requests but reads no responses
  *     vanish, comeBack    its process dies during a call; a new process replaces it
  *
- * The generic faults of processes and clocks apply to clients too. A misbehaving client must not affect what the other clients observe.
+ * The generic faults of processes and clocks apply to clients too. A misbehaving client must not affect what
+ * the other clients observe.
  */
 import * as z from 'zod';
 import { checkInput, typeBy, wholeNumber } from '../../../base/input.ts';
