@@ -176,7 +176,9 @@ export async function runSwarm(
   return exitCodes[collected.verdict.outcome];
 }
 
-/** Explains the first failure, and writes its files. Its run is repeated unless it is among the `confirmed`. */
+/**
+ * Explains the first failure, and writes its files. Its run is repeated unless it is among the `confirmed`.
+ */
 function explainFailure(
   collected: CampaignResults,
   confirmed: readonly ConfirmedCause[],

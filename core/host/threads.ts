@@ -4,8 +4,8 @@ import { packageRoot } from './package_root.ts';
 
 /**
  * Starts one of this package's worker threads from its built bundle, because Node cannot run the sources in a
- * worker. Workers don't inherit the compile cache (see cli/compile_cache_main.ts), so its path is passed in the
- * environment. `options.env` adds to the process's environment.
+ * worker. Workers don't inherit the compile cache (see cli/compile_cache_main.ts), so its path is passed in
+ * the environment. `options.env` adds to the process's environment.
  */
 export function startThread(
   name: 'pool' | 'experiments' | 'hash' | 'watchdog' | 'program' | 'view',

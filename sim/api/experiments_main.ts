@@ -1,6 +1,6 @@
 /**
- * The entry point of the process of sim/pool/experiments.ts. Its argument is its limit of memory in bytes, and
- * stdin has its task. A thread runs the experiments, so this one is free to kill the process at a limit,
+ * The entry point of the process of sim/pool/experiments.ts. Its argument is its limit of memory in bytes,
+ * and stdin has its task. A thread runs the experiments, so this one is free to kill the process at a limit,
  * whatever a program does.
  *
  * The experiments count their work in events, which gives the same result on every computer. These limits

@@ -1,8 +1,8 @@
 /**
  * The `detcd` entry point: `search`, `run`, `replay` and `shrink`, and `simTest` for node:test and Jest.
  *
- * Only `search` is asynchronous. The functions print nothing, and write files only when you call `save`. A run
- * with a violation is a normal result. Invalid input throws UsageError.
+ * Only `search` is asynchronous. The functions print nothing, and write files only when you call `save`. A
+ * run with a violation is a normal result. Invalid input throws UsageError.
  */
 import * as z from 'zod';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
@@ -151,8 +151,9 @@ export interface Run {
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
   /**
-   * Explains the first violation, which takes up to 5 replays and the experiments. Credentials are redacted. Returns null if the
-   * run has no violation or millions of events. Throws UsageError if it does not replay exactly.
+   * Explains the first violation, which takes up to 5 replays and the experiments. Credentials are redacted.
+   * Returns null if the run has no violation or millions of events. Throws UsageError if it does not replay
+   * exactly.
    */
   explain(): RunExplanation | null;
   /**

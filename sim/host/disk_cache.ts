@@ -42,7 +42,7 @@ const ownFileNames = {
 };
 /** Node keeps compiled code in a directory for each of its releases. */
 const compiledName = /^[\da-f]{8}$/;
-/** What a killed process has left in `scratchFolder`. */
+/** The names of the files that a killed process has left in `scratchFolder`. */
 const scratchName = /^(?:detcd-(?:go|setup|untested)-|go-build)/;
 // The cache is also used during a run, when the clocks are virtual.
 const { timeOrigin } = performance;
@@ -51,8 +51,8 @@ const realNowMs = (): number => timeOrigin + elapsedMs();
 const temporarySuffix = `.${thread.pid}-${threadId}`;
 
 /**
- * Returns the directory for temporary files, which is inside the cache. If that is disabled or read-only, it is
- * the system's.
+ * Returns the directory for temporary files, which is inside the cache. If that is disabled or read-only, it
+ * is the system's.
  */
 export function scratchFolder(): string {
   return folderInCache('scratch') ?? tmpdir();

@@ -39,7 +39,7 @@ import { findTest, parseTestPath } from './test_file.ts';
 import { findFlagObstacle } from './test_modules.ts';
 import { findVitestObstacle, runningVitestTest } from './vitest_modules.ts';
 
-/** What the scenario was passed to: the address of a `simTest`, or a call of the library. */
+/** The receiver of the scenario: the address of a `simTest`, or a call of the library. */
 type Target = string | LibraryCall;
 
 /** Thrown through the caller's code, to stop it at the wanted call. */
@@ -202,8 +202,8 @@ function tryBundle(target: Target, findBundle: () => string, env: Scenario['env'
 }
 
 /**
- * Returns the programs of the scenario `given`. `sources` are the caller's files as they were loaded (default:
- * as they are now). Throws UsageError if a property reads a variable that a program changes.
+ * Returns the programs of the scenario `given`. `sources` are the caller's files as they were loaded
+ * (default: as they are now). Throws UsageError if a property reads a variable that a program changes.
  */
 export function programsOfCaller(target: Target, given: Scenario, sources?: readonly HostInput[]): Programs {
   if (!hasCallbackPrograms(given)) return sharedPrograms();

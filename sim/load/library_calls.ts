@@ -58,8 +58,8 @@ export function placeOfCall(called: Entry): string {
 const placeOf = ([frame]: ReturnType<typeof stackBelow>): string => `${frame?.file}:${frame?.line}`;
 
 /**
- * Does the `work` of the function `called`, which the user has given `scenario`, and records its outcome. Only
- * `work` may be an async function, because a boot cannot call one that is not compiled.
+ * Does the `work` of the function `called`, which the user has given `scenario`, and records its outcome.
+ * Only `work` may be an async function, because a boot cannot call one that is not compiled.
  */
 export function asLibraryCall<Result>(
   called: Entry,

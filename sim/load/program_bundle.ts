@@ -17,7 +17,7 @@ import { isSelfContained } from './shared_variables.ts';
 /** The function of a bundle. Only that of a caller's file takes a `runner` (caller_programs.ts). */
 export type EvaluateBundle = (host: typeof programHost, runner?: object) => unknown;
 
-/** What another thread needs to boot the same programs. */
+/** The data from which another thread boots the same programs. */
 export interface ProgramSource {
   /** The path of their bundle, if they have one. */
   readonly bundle?: string | undefined;
@@ -45,7 +45,9 @@ export function sharedPrograms(problem?: string): Programs {
   return { source: { problem }, origin: { sharing: sharingOf(problem) } };
 }
 
-/** Returns the programs that `scenarioIn` gets from the bundle at `path`. Their scenario has been validated. */
+/**
+ * Returns the programs that `scenarioIn` gets from the bundle at `path`. Their scenario has been validated.
+ */
 export function programsFrom(path: string, scenarioIn: (evaluate: EvaluateBundle) => unknown): Programs {
   const reloadFrom = (bundle: string): (() => CompleteScenario['machines']) => {
     const evaluate = requireBundle(bundle);

@@ -27,7 +27,7 @@ import { createViolation, type Violation } from '../trace/violation.ts';
 import { examineRun } from './confirm.ts';
 import { describeError, type RunSettings, type SeedJob } from './worker_pool.ts';
 
-/** What became of a run. */
+/** The outcome of a run. */
 export type ExecutedRun = {
   /** The request from which `runScenario` repeats it. */
   readonly request: RunRequest;

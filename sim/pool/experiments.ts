@@ -3,9 +3,9 @@
  * last, once it has printed the verdict, written the report and stored the failure.
  *
  * A forced condition leads a program into states that no input can reach: it may loop, exhaust the memory or
- * make V8 abort. So the experiments run in a process of their own, which loads the scenario as a worker thread
- * does, and is killed at its limits (sim/api/experiments_main.ts). If a condition kills it, another process
- * goes on with the next condition.
+ * make V8 abort. So the experiments run in a process of their own, which loads the scenario as a worker
+ * thread does, and is killed at its limits (sim/api/experiments_main.ts). If a condition kills it, another
+ * process goes on with the next condition.
  *
  * If no other process can repeat the failure, no condition is forced. The other experiments only edit faults,
  * as the shrinker does, so they then run in this thread.

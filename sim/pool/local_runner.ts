@@ -17,7 +17,7 @@ import { consoleOfSeed, type SeedOutput } from './seed_console.ts';
 import type { SeedCoverage } from './seed_coverage.ts';
 import type { RunSettings } from './worker_pool.ts';
 
-/** What a caller may observe of the runs in its thread. */
+/** The callbacks through which a caller observes the runs in its thread. */
 export interface LocalHooks {
   /** Whether the caller expects this failure, which then needs no explanation (default: it does not). */
   readonly isSought?: (verdict: Verdict) => boolean;

@@ -1,6 +1,6 @@
 /**
- * The one search. `simTest`, `detcd swarm`, `detcd compare`, the fleet and the library's `search` all call it,
- * and differ only in their options and in what they print:
+ * The one search. `simTest`, `detcd swarm`, `detcd compare`, the fleet and the library's `search` all call
+ * it, and differ only in their options and in what they print:
  *
  *     plan       stored failures, single faults, then seeds            search_plan.ts
  *     resume     take over earlier results, if they still hold         resume.ts
@@ -48,7 +48,7 @@ export interface Work {
   readonly retract: (seeds: ReadonlySet<string>) => void;
 }
 
-/** What a scheduler has done. */
+/** The work that a scheduler has done. */
 export interface Schedule<Confirmed> {
   /** The results that count, including the earlier ones. Each needs only the new part of its fingerprint. */
   readonly results: readonly SwarmResult[];

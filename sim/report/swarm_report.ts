@@ -66,7 +66,9 @@ export interface CampaignResults {
 
 /** The facts about a search that its results lack. */
 export interface CollectOptions {
-  /** `sample` if the files have only a part of the search, which need not reach its goals (default `test`). */
+  /**
+   * `sample` if the files have only a part of the search, which need not reach its goals (default `test`).
+   */
   readonly scope?: Scope;
   /** Whether absent shards count as missing (default false). */
   readonly allShards?: boolean;

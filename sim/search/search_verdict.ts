@@ -12,7 +12,9 @@ export type GoalRuns = Readonly<Record<string, number>>;
  */
 export const goalRunsDefault = { ofUser: 10, builtIn: 30 };
 
-/** Whether a goal that so many seeds have missed is a failure. For a limit of 1, a single fault suffices too. */
+/**
+ * Whether a goal that so many seeds have missed is a failure. For a limit of 1, a single fault suffices too.
+ */
 export const isGoalDecided = (seeds: number, goalRuns = 0): boolean =>
   goalRuns > 0 && Math.max(1, seeds) >= goalRuns;
 
@@ -31,7 +33,9 @@ export function failedGoals({ scenario, seeds, goals }: ScenarioTally, goalRuns:
   return goals.filter(({ reached, isOptional }) => reached === 0 && isOptional !== true);
 }
 
-/** Returns a reason for each failed goal, for an undetected canary, and for each seed with several digests. */
+/**
+ * Returns a reason for each failed goal, for an undetected canary, and for each seed with several digests.
+ */
 export function failureReasons(
   { scenarios, canary, disagreements }: SwarmTally,
   goalRuns: GoalRuns,

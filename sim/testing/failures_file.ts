@@ -89,8 +89,8 @@ export function readFailures(
 }
 
 /**
- * In 0.1.0, the recovery phase partitioned a minority of a faulty etcd, and no entry says so. In 0.2.0, only a
- * `checkMajority` fault does that. Both wrote version 2, so such an entry may have either meaning.
+ * In 0.1.0, the recovery phase partitioned a minority of a faulty etcd, and no entry says so. In 0.2.0, only
+ * a `checkMajority` fault does that. Both wrote version 2, so such an entry may have either meaning.
  */
 function withBothMeanings(entry: FailureEntry): FailureEntry {
   if (typeof entry === 'string') return entry;

@@ -2,8 +2,8 @@
  * A scenario's origin: the file that it came from, and how to evaluate that file again.
  *
  * Each boot of a callback program gets a new instance of the scenario's modules, whose variables then behave
- * like a process's memory. A scenario from a file also gets one for each run. One that was passed as an object
- * keeps its other closures, so sim/pool detects state that leaks through them.
+ * like a process's memory. A scenario from a file also gets one for each run. One that was passed as an
+ * object keeps its other closures, so sim/pool detects state that leaks through them.
  *
  * The origin is a property that is not enumerable. A modified copy such as `{ ...scenario, clients: 1 }`
  * therefore has none: it is no longer built in, and a reload cannot undo its changes.

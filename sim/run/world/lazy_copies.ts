@@ -1,7 +1,7 @@
 /**
  * Copies of a long list for a property that runs after every event. Such a property often needs only the
- * length or the last items, and to copy the whole list each time would take quadratic time. So it gets a proxy
- * that behaves like its own array, and makes the copy when it is used in any other way.
+ * length or the last items, and to copy the whole list each time would take quadratic time. So it gets a
+ * proxy that behaves like its own array, and makes the copy when it is used in any other way.
  */
 
 /** Returns a new array with a range of a list, as that was at a fixed time. */

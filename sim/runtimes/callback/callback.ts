@@ -5,8 +5,8 @@
  * Operations that take time, such as timers and syncs, complete through a callback or a promise
  * (event_loop.ts). A crash loses the program's memory, with its timers, promises and unfinished syncs.
  *
- * Each boot takes the program from a new instance of its modules (run/scenario/origin.ts), in which `await` is
- * compiled (async_functions.ts).
+ * Each boot takes the program from a new instance of its modules (run/scenario/origin.ts), in which `await`
+ * is compiled (async_functions.ts).
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
@@ -143,9 +143,9 @@ export interface CallbackOptions {
    */
   readonly env?: Readonly<Record<string, string>>;
   /**
-   * Whether all machines and boots call the very function that you pass (default false). The variables outside
-   * it are then shared with the test, and survive a crash, so a program that keeps data there can pass although
-   * it loses that data. Such a program cannot be async.
+   * Whether all machines and boots call the very function that you pass (default false). The variables
+   * outside it are then shared with the test, and survive a crash, so a program that keeps data there can
+   * pass although it loses that data. Such a program cannot be async.
    */
   readonly sharesVariables?: boolean;
   /** Describes a message on the timeline, which otherwise shows its `type`. */

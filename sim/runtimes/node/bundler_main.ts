@@ -19,7 +19,10 @@ import {
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
 
-/** Returns a function of `fs` that calls back at once. Go waits for each call, so a thread would only cost time. */
+/**
+ * Returns a function of `fs` that calls back at once. Go waits for each call, so a thread would only cost
+ * time.
+ */
 function atOnce(name: string): (...args: unknown[]) => void {
   const call = Reflect.get(fs, `${name}Sync`) as (...args: unknown[]) => unknown;
   return (...args) => {
@@ -66,7 +69,8 @@ async function startEsbuild(): Promise<typeof Esbuild> {
     },
   });
   Object.assign(globalThis, { self: globalThis, fs: goFs, path });
-  // A single build gains nothing from Go's GC, which takes a fifth of its time. esbuild has no option for that.
+  // A single build gains nothing from Go's GC, which takes a fifth of its time. esbuild has no option for
+  // that.
   const library = fs
     .readFileSync(require.resolve('esbuild-wasm/lib/browser.js'), 'utf8')
     .replaceAll('this.env = {};', `this.env = { GOGC: "off", GOMEMLIMIT: "1GiB" };`);

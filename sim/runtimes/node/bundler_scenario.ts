@@ -46,7 +46,10 @@ export interface BundleAttempt {
   readonly isAsync: boolean;
   /** Whether the files that a computed `import()` may load are bundled too. */
   readonly hasMatches: boolean;
-  /** The names of the packages in which earlier attempts have met an error, once for each (bundler_program.ts). */
+  /**
+   * The names of the packages in which earlier attempts have met an error, once for each
+   * (bundler_program.ts).
+   */
   readonly failedPackages: readonly string[];
 }
 

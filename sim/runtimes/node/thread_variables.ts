@@ -1,7 +1,7 @@
 /**
  * The variables of the thread that runs Node programs. Programs use the thread's modules, so a flag in the
- * host's NODE_OPTIONS, such as `--tls-min-v1.0`, would change their runs. The thread gets only those of Node's
- * flags and variables that decide how detcd itself loads.
+ * host's NODE_OPTIONS, such as `--tls-min-v1.0`, would change their runs. The thread gets only those of
+ * Node's flags and variables that decide how detcd itself loads.
  */
 import { splitFlags } from '../flags.ts';
 import { joinNodeOptions, mainNameOf, nodeValueFlags, splitNodeOptions } from './launch/flags.ts';

@@ -186,7 +186,7 @@ describe('a program that was passed as it is', () => {
 
   it('passes without a restart, without outer variables, or if it declares them', { tags: 'slow' }, () => {
     expect(undecidedIn(counting, false)).toEqual([]);
-    expect(undecidedIn(() => ({ own: new Map() }), true)).toEqual([]);
+    expect(undecidedIn(() => ({ own: new Map(), onMessage() {} }), true)).toEqual([]);
     expect(undecidedIn(counting, true, { sharesVariables: true })).toEqual([]);
   });
 });

@@ -43,6 +43,6 @@ it('repeats the stored values only of a trusted run, and asks for the others', (
 
 it('rejects variables for a scenario without programs', () => {
   expect(() => withVariables(loader.load('split-vote'), [{ name: 'A', value: '1' }])).toThrow(
-    'runs no Node or Go program',
+    'runs no program',
   );
 });

@@ -46,7 +46,7 @@ describe('under a runner that declares all tests first', () => {
     ['x.test.mjs', "const check = (name) => simTest(name, {}); if (hasGo()) check('go 1');", true],
     ['x.test.mjs', "(hasGo() ? simTest : test.skip)('go 1', {});", true],
     ['x.test.mjs', "import { simTest as sim } from 'detcd'; if (hasGo()) sim('go 1', {});", true],
-    ['x.test.mjs', 'simTest.skip(name, {});', true],
+    ['x.test.mjs', "simTest.skip('go 1', {});", true],
     ['x.test.mjs', "simTest.skip.each([1])('go %i', () => ({}));", true],
     ['x.test.mjs', "simTest.skip.each([1])('node %i', () => ({}));", false],
     ['x.test.mjs', "describe('go 1', () => { simTest('a', {}); });", false],
