@@ -44,13 +44,16 @@ export interface KnownIssue {
   readonly trigger?: IssueTrigger;
   /** Recognizes a violation that the bug has caused. It needs a positive and a negative test. */
   readonly matches?: causes.Matcher;
-  /** Whether it matches every later violation. One of the scenario's own properties is then undecided. */
+  /** Whether it matches every later violation. Its run is then undecided. */
   readonly breaksAnything?: true;
 }
 
 /** A range of releases whose last one is affected too. */
 const unfixed = [0, Infinity] as const;
 const everywhere = { 5: unfixed, 6: unfixed, 7: unfixed };
+
+/** The issue that loses acknowledged writes. */
+export const lostRenameId = 'etcd-22498';
 
 /** If a violation matches several, the first counts. */
 export const knownIssues: readonly KnownIssue[] = [
@@ -271,7 +274,7 @@ export const knownIssues: readonly KnownIssue[] = [
     trigger: 'failingTxnRead',
   },
   {
-    id: 'etcd-22498',
+    id: lostRenameId,
     title: 'A power loss just after a snapshot brings back the old database, with the new index',
     releases: everywhere,
     matches: causes.lostRename,

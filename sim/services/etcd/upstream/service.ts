@@ -25,6 +25,7 @@ import { findSpelling, hasSetting } from './flags.ts';
 import { UpstreamInspector } from './inspector.ts';
 import { IssueFilter } from './issue_filter.ts';
 import { knownIssues } from './known_issues.ts';
+import { lostRenameId } from './known_issues.ts';
 import { afterOmission, Subject } from './subject.ts';
 import { buildEtcd, findVersion } from './versions.ts';
 import { type ClusterFlags, type GivenFlag, noteUnapplied } from '../state/flags.ts';
@@ -219,8 +220,10 @@ function createUpstreamInstance(
   const ownIds = new Set<string>();
   const own = (report: CheckReport): CheckReport => {
     for (const { id } of [...report.checks, ...report.violations]) ownIds.add(id);
-    if (issues.evidence.staleDatabaseNs === Infinity) return report;
-    // That known issue has ended the run, which is no reason to doubt the rest of a search.
+    const { staleDatabaseNs } = issues.evidence;
+    if (staleDatabaseNs === Infinity || !issues.mayHaveCaused(lostRenameId)) return report;
+    subject.reportLostData(lostRenameId, staleDatabaseNs);
+    // That is the one reason why checks are undecided. A swarm of the catalogue does not count such a run.
     const skip = (check: CheckResult): CheckResult =>
       check.status === 'unknown' ? { ...check, status: 'not exercised' } : check;
     return { ...report, checks: report.checks.map(skip) };
@@ -239,7 +242,7 @@ function createUpstreamInstance(
       if (ownIds.has(violation.id)) return identified;
       const issue = identified.cause?.['issue'];
       if (issue === undefined) return subject.setAside(identified);
-      return issues.mayHaveCaused(issue) ? subject.setAsideAfter(String(issue), identified) : identified;
+      return issues.mayHaveCaused(issue) ? { ...identified, cause: { leftOut: String(issue) } } : identified;
     },
     isReady,
     bootMsMax: cluster.clusterState.timing.progressMs,

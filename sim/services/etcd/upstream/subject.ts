@@ -62,16 +62,18 @@ export class Subject {
     return { ...violation, cause: { leftOut: name } };
   }
 
-  /** Marks a violation of a scenario's own property that came after an issue had damaged the cluster. */
-  setAsideAfter(issue: string, violation: Violation): Violation {
+  /** Makes the run inconclusive, because a tolerated issue has lost data, and may hide any other bug. */
+  reportLostData(issue: string, atNs: number): void {
     this.world.warn(
-      msg('upstream/after-issue', '{id} cannot be decided after the known issue {issue}: {violation}', {
-        id: violation.id,
-        issue,
-        violation: messageOf(violation),
-      }),
+      msg(
+        'upstream/lost-data',
+        'nothing can be decided after {atNs}, when the known issue {issue} lost data',
+        {
+          issue,
+          atNs,
+        },
+      ),
       { kind: 'lostSubject' },
     );
-    return { ...violation, cause: { leftOut: issue } };
   }
 }

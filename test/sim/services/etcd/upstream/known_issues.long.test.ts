@@ -64,7 +64,10 @@ describe.runIf(hasGo)('upstream etcd', () => {
         yield* nemesis.bounce(2, 50, mode);
       },
     });
-    expect(runWith(snapshots, losing('drop'))).toMatchObject({ outcome: 'passed', known: ['etcd-22498'] });
+    expect(runWith(snapshots, losing('drop'))).toMatchObject({
+      outcome: 'inconclusive',
+      known: ['etcd-22498'],
+    });
     expect(runWith(snapshots, losing('drop'), ['etcd-22498']).violated).toContain(
       'raft/state-machine-safety',
     );
