@@ -81,6 +81,7 @@ const model = z.strictObject({
   describeState: plainFunction.optional(),
   part: plainFunction.optional(),
   writes: plainFunction.optional(),
+  skips: plainFunction.optional(),
   key: plainFunction.optional(),
   equal: plainFunction.optional(),
   fast: plainFunction.optional(),

@@ -63,7 +63,14 @@ export interface WithInput<Input> {
 
 /** A sequential specification. Its inputs and outputs are the workload's, and its state is its own. */
 // oxlint-disable-next-line typescript/no-explicit-any
-export type HistoryModel = Model<any, any, any>;
+export interface HistoryModel<Input = any> extends Model<any, Input, any> {
+  /**
+   * Whether to leave an operation out of the check (default: none is). A pass counts those that were skipped.
+   * `isRandom` marks the random requests of a ready-made workload such as `mixedRegisters`, which cannot
+   * change the data that its other requests read.
+   */
+  readonly skips?: (input: Input, facts: { readonly isRandom: boolean }) => boolean;
+}
 
 /**
  * A simulation test. `Primary` is the name of the service that the workload targets, and `Input` is the type

@@ -478,18 +478,30 @@ describe('a model of etcd', { tags: 'slow' }, () => {
     expect(problemsOf(result)).toEqual(problems);
   });
 
-  it('need not handle calls without data, or random requests, which a pass counts', () => {
-    const withStatus: OnEtcd['workload'] = function* (client) {
+  it('skips a call without data only if it says so, which a pass counts', () => {
+    const workload: OnEtcd['workload'] = function* (client) {
       yield* client.put('a', '1');
       yield* client.etcd.call({ kind: 'status', status: {} });
     };
-    expect(textOf({ workload: withStatus, nemesis: noFaults, model })).toMatch(
-      /linearizable apart from 3 operations that the model does not handle/,
+    expect(problemsOf(runOn({ workload, nemesis: noFaults, model }))).toEqual(['history/linearizability']);
+    const skips = ({ kind }: EtcdInput): boolean => kind === 'status';
+    expect(textOf({ workload, nemesis: noFaults, model: { ...model, skips } })).toMatch(
+      /linearizable apart from 3 operations that the model skips/,
     );
-    const workload = registers({ ...mixedRegisters, anyCallsPer100: 50 });
-    expect(textOf({ workload, clients: 6, nemesis: noFaults, model })).toMatch(
-      /linearizable apart from \d+ operations that the model does not handle/,
-    );
+  });
+
+  it('skips random requests only if it says so', () => {
+    const fields = { workload: registers({ ...mixedRegisters, anyCallsPer100: 50 }), nemesis: noFaults };
+    const step = (state: null, { kind }: EtcdInput) => (kind === 'txn' ? impossible : state);
+    expect(runOn({ ...fields, model: { initial: null, step } }).violations).toMatchObject([
+      {
+        id: 'history/linearizability',
+        details: expect.arrayContaining([expect.objectContaining({ messageId: 'model/random-request' })]),
+      },
+    ]);
+    expect(
+      textOf({ ...fields, clients: 6, model: { ...model, skips: (_, { isRandom }) => isRandom } }),
+    ).toMatch(/linearizable apart from \d+ operations that the model skips/);
   });
 });
 
