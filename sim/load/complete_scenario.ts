@@ -13,6 +13,7 @@ import { useProjectPaths } from '../host/project_paths.ts';
 import { type CallKind, watched } from '../world/open_call.ts';
 import { nemesisRules } from '../faults/parameters.ts';
 import { type CallRules, PlainYieldError, type Script, runUserScript } from '../world/script.ts';
+import { findDroppedCondition } from './dropped_conditions.ts';
 import { checkHelperCalls, findPlainYield } from './helper_calls.ts';
 import { scenarioSchema, withDefaults } from './scenario_schema.ts';
 import { findField, withUserLine } from './user_code.ts';
@@ -56,6 +57,7 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
           : `the workload is a module, so export \`${field}\` from that module as an async function.`;
     throw new UsageError(`${findField(file, [field])}: ${advice}`, [field]);
   }
+  rejectDroppedConditions(file, scenario);
   const { clientRules } = layoutOf(scenario).primary.service;
   return {
     ...guardMethods(file, scenario, ['operationKind', 'metrics']),
@@ -68,6 +70,19 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
     ...(model && { model: guardModel(file, model) }),
     ...(sometimes && { sometimes: guardMethods(file, sometimes, Object.keys(sometimes)) }),
   };
+}
+
+/** `eventually` and `sometimes` must return true, so only these properties can pass by returning nothing. */
+function rejectDroppedConditions(file: string, { check, always = {} }: Scenario): void {
+  const invariants = Object.entries(always).map(([name, holds]) => ({ path: ['always', name], holds }));
+  for (const { path, holds } of [{ path: ['check'], holds: check }, ...invariants]) {
+    const condition = holds && findDroppedCondition(file, holds);
+    if (condition !== undefined)
+      throw new UsageError(
+        `${findField(file, path)}: \`${path.join('.')}\` drops the result of \`${condition}\`, so that checks nothing. Return it, or assert it.`,
+        path,
+      );
+  }
 }
 
 function guardScript<Subject>(
@@ -108,7 +123,7 @@ function guardMethods<Holder extends object>(file: string, holder: Holder, names
 /** The search takes any value for a state, so a `step` that returns no state would accept every history. */
 function guardModel(file: string, given: HistoryModel): HistoryModel {
   // By name, because a copy of a class's instance lacks its methods.
-  const methods = ['step', 'describe', 'describeState', 'part', 'writes', 'key', 'equal', 'fast'];
+  const methods = ['step', 'describe', 'describeState', 'part', 'writes', 'skips', 'key', 'equal', 'fast'];
   const model = guardMethods(file, given, methods);
   return {
     ...model,

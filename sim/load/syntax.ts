@@ -5,12 +5,14 @@ import { childrenOf, nodesUnder, parseFile } from '../runtimes/node/babel_parser
 /** A parsed file or function. */
 export class SyntaxTree {
   readonly path: string;
+  readonly text: string;
   /** All of its nodes, in the order of the text. The first is the program. None after a syntax error. */
   readonly nodes: readonly Node[];
   private readonly parents = new Map<Node, Node>();
 
   constructor(path: string, text: string) {
     this.path = path;
+    this.text = text;
     this.nodes = nodesUnder(parseFile(path, text));
     for (const node of this.nodes) for (const child of childrenOf(node)) this.parents.set(child, node);
   }

@@ -47,7 +47,7 @@ export function quotesProgram({ verdict, warnings, errors, activity }: RunInfo):
   if (!verdict.passed || verdict.damage !== undefined || (warnings ?? errors) !== undefined) return true;
   if (activity === undefined) return false;
   return (
-    activity.nearMatches !== undefined ||
+    (activity.nearMatches ?? activity.open) !== undefined ||
     (activity.tests ?? []).some(({ tests }) => tests.some(({ failure }) => failure !== undefined)) ||
     activity.reads.some(({ hint }) => hint !== undefined) ||
     activity.operations.some(({ failure }) => failure !== undefined)

@@ -8,6 +8,7 @@
 import { singleFaultOf } from '../base/seed.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
+import { stepKeyPrefix } from '../run/activity/refused_steps.ts';
 import { hasSubject } from '../run/verdict/tested_something.ts';
 import { failedGoals } from '../search/search_verdict.ts';
 import type { FailureGroup, SwarmResult } from '../search/swarm.ts';
@@ -59,6 +60,7 @@ export function formatSwarmReport(collected: CampaignResults, style: Style, verb
             .map((line) => style(line, 'bold')),
           ...comparisonLines(metrics, variants, verbose),
           ...lowerBoundLines(collected),
+          ...refusalLines(collected),
         ]),
     ...(singleFaults === undefined
       ? []
@@ -190,6 +192,22 @@ function figureRows({
     ...(service ? serviceLines(service, where) : []),
     ...emptyReadLines(results),
   ]);
+}
+
+/** Names the steps that were refused in some of a variant's runs, unless the verdict's reasons do. */
+function refusalLines({ counted: { results, failedRuns } }: CampaignResults): string[] {
+  return [...Map.groupBy(results, ({ scenario }) => scenario)].flatMap(([variant, runs]) => {
+    const endedKeys = new Set(runs.flatMap(({ activity }) => activity?.ended ?? []));
+    const refused = runs
+      .flatMap(({ activity }) => activity?.open ?? [])
+      .filter(({ key }) => key.startsWith(stepKeyPrefix) && (failedRuns > 0 || endedKeys.has(key)));
+    return [...Map.groupBy(refused, ({ fields }) => fields['step'] as string)].flatMap(([step, own]) =>
+      hanging(
+        '  ',
+        printable(`${step} did not happen in ${own.length} of ${plural(runs.length, 'run')} of ${variant}.`),
+      ),
+    );
+  });
 }
 
 /** A comparison's figures are too low for a variant whose outage was cut short. */

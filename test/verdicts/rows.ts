@@ -139,6 +139,56 @@ export const rows: readonly Row[] = [
     scenario: `${booting} ${restarting('app')} check: ({ logs }) => logs(BROKEN ? 'boot' : 'booted').length < 3,`,
   },
   {
+    name: 'misspelt-filter',
+    covers: ['tested something', 'callback', 'generator'],
+    outcome: 'inconclusive',
+    cause: 'the kind `ad`, which no operation had',
+    scenario: `machines: { app: callback(() => ({ onRequest: (_, respond) => respond(1) }), { count: 1 }) },
+      ${restarting('app')}
+      *workload(client) { for (;; yield* client.sleep(100)) for (const f of ['add', 'read']) yield* client.request(1, { f }); },
+      check({ history }) {
+        none(history({ kind: BROKEN ? 'ad' : 'add' }).filter(({ response }) => response === 2));
+        return history({ kind: 'read' }).length > 0;
+      },`,
+  },
+  {
+    name: 'stuck-in-a-loop',
+    covers: ['tested something', 'callback'],
+    outcome: 'inconclusive',
+    cause: 'never left the loop',
+    scenario: `${booting} durationMs: 500, check: ({ logs }) => logs('booted').length > 0,
+      *nemesis(nemesis) {
+        yield* nemesis.bounce('app', 100);
+        while (nemesis.isUp('app') === BROKEN) yield* nemesis.sleep(50);
+        nemesis.crash('app');
+      },`,
+  },
+  {
+    name: 'refused-step',
+    covers: ['tested something'],
+    outcome: 'inconclusive',
+    cause: 'removeMember(n4) never succeeded',
+    scenario: `machines: { etcd: etcd({ members: 3, spares: 1 }) }, durationMs: 3000,
+      *nemesis(nemesis) {
+        const leader = yield* nemesis.untilLeader();
+        yield* nemesis.admin(...(BROKEN ? ['removeMember', 'n4'] : ['moveLeader', nemesis.followers()[0]]), leader);
+      },`,
+  },
+  {
+    name: 'model-rejects-a-call',
+    covers: ['properties hold', 'generator'],
+    outcome: 'failed',
+    cause: 'history/linearizability',
+    preamble: `import { impossible } from 'detcd';`,
+    scenario: `machines: { etcd: etcd({ members: 1 }) }, clients: 1, durationMs: 1500, nemesis: { faults: [] },
+      *workload(client) { yield* client.put('a', '1'); yield* client.etcd.call({ kind: 'status', status: {} }); },
+      model: {
+        initial: null,
+        step: (state, { kind }) => (kind === 'put' ? state : impossible),
+        skips: ({ kind }) => !BROKEN && kind === 'status',
+      },`,
+  },
+  {
     name: 'misspelt-path',
     covers: ['tested something', 'node', 'generator'],
     outcome: 'inconclusive',

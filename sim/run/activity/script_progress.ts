@@ -5,7 +5,8 @@
  * - A wait that has always timed out, until the script injects a fault.
  * - Each call that injects a fault, by its line, until one of its faults has something to act on.
  * - The first call that makes a disk lie, until such a disk loses power. Nothing else reveals the lie.
- * - The rest of the script, if the fault phase ends before one of its faults.
+ * - Each request that a service may refuse (refused_steps.ts).
+ * - The rest of the script, if the fault phase ends before one of its faults, or in a loop that only waits.
  *
  * A script that is cut off need not have anything left to do. Only its code can tell, so after the run's
  * checks it is resumed once in a dry run, in which each wait returns at once and no fault is applied. A
@@ -20,7 +21,8 @@
  * one. In between, it is in a branch of a loop that the run happened not to take.
  *
  * A dry run that goes on for long skips time, and so gets past `while (nowNs < endNs) yield* sleep(100)`. It
- * cannot get past a loop that polls anything else, which it takes for an endless one.
+ * cannot get past a loop that polls anything else. The script is stuck there, unless it has injected a fault
+ * since it first entered that loop.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
@@ -43,9 +45,10 @@ import {
   watchUnstarted,
 } from '../../world/script.ts';
 import { withConsole } from '../scenario/console.ts';
-import { type CallSite, lineOf } from '../world/location.ts';
+import { type CallSite, lineOf, readSourceLines } from '../world/location.ts';
 import type { StartedItem } from '../world/open_items.ts';
 import type { World } from '../world/world.ts';
+import { RefusedSteps } from './refused_steps.ts';
 import { callSiteOf, placeOf, type WaitKeys, WaitNames } from './script_calls.ts';
 
 /** The key of the item that ends if the script has no fault left. */
@@ -63,6 +66,9 @@ const dryCallsMax = 10_000;
 /** The steps that still have machines to visit if they are cut off. */
 const rollouts: ReadonlySet<string> = new Set(['rollingRestart', 'rollingUpgrade']);
 const textLengthMax = 80;
+/** An endless loop whose whole body is one wait, and which therefore leaves nothing undone. */
+const idleLoop =
+  /(?:for\s*\(;;\)|while\s*\(true\))\s*(?:yield\s*\*|\{\s*yield\s*\*\s*[\w.]+\([^;()]*\);?\s*\})/;
 
 /** A call that has started a script, which has not returned. */
 interface OpenCall extends ScriptCall {
@@ -104,6 +110,7 @@ export class ScriptProgress implements ScriptObserver {
   /** The first fault that has made a disk lie. `addFaults` adds its call. */
   private lie: { readonly startNs: number; site?: CallSite | undefined } | undefined;
   private dryRun: DryRun | null = null;
+  private readonly steps = new RefusedSteps();
   private readonly waitNames = new WaitNames();
   /** The keys of the waits without a timeout that have matched. */
   private readonly matchedKeys = new Set<string>();
@@ -182,6 +189,8 @@ export class ScriptProgress implements ScriptObserver {
       if (this.dryRun === null) {
         this.done.push(started);
         this.results.set(call.name, step.value);
+        const isOptional = open.some(({ name }) => name === 'ifPossible');
+        this.steps.record(this.nemesis, call, step.value, isOptional);
       }
       return step.value;
     } finally {
@@ -193,6 +202,7 @@ export class ScriptProgress implements ScriptObserver {
   close(): void {
     this.addTimeout();
     this.addLie();
+    this.steps.close(this.world);
     const rejectUnstarted = watchUnstarted(this.nemesis);
     const cut = this.open.at(-1);
     // The code after a wait that never matched must not run. It may record that the event has occurred.
@@ -200,13 +210,15 @@ export class ScriptProgress implements ScriptObserver {
     rejectUnstarted();
     // A wait that is open in this run already says why the script has not gone on.
     if (cut && this.addOpenWait(cut, dryRun)) return;
-    const left = cut && dryRun && this.findLeftWork(cut, dryRun);
+    const isStuck = cut !== undefined && dryRun !== undefined && this.isStuckInLoop(cut, dryRun);
+    const left = isStuck ? cut : cut && dryRun && this.findLeftWork(cut, dryRun);
     const { openItems, faultsEndNs } = this.world;
     const item: StartedItem = {
       mustEnd: 'in some run',
       key: wholeScriptKey,
       startNs: faultsEndNs,
-      describe: () => this.describeLeftWork(cut as OpenCall, left as ScriptCall),
+      describe: () =>
+        isStuck ? describeLoop(cut) : this.describeLeftWork(cut as OpenCall, left as ScriptCall),
     };
     openItems.add(item);
     if (left === undefined) openItems.end(item);
@@ -387,6 +399,18 @@ export class ScriptProgress implements ScriptObserver {
     return dryRun;
   }
 
+  /**
+   * Whether the script was cut off in a loop that has only waited. Call it before `hasRun` empties `done`.
+   */
+  private isStuckInLoop(cut: OpenCall, { calls, end }: DryRun): boolean {
+    if (end !== 'limit' || isWork(cut) || calls.some(isWork)) return false;
+    const placeKeyOf = ({ site }: ScriptCall): string => JSON.stringify(placeOf(site));
+    const loop = new Set(calls.slice(calls.length / 2).map(placeKeyOf));
+    if (!loop.has(placeKeyOf(cut)) || isIdling(cut)) return false;
+    const beforeLastWork = this.done.slice(0, this.done.findLastIndex(isWork) + 1);
+    return !beforeLastWork.some((call) => !isWork(call) && loop.has(placeKeyOf(call)));
+  }
+
   /** Returns the first call with a fault that is left. */
   private findLeftWork(cut: OpenCall, { calls, end }: DryRun): ScriptCall | undefined {
     if (!this.hasRun(cut)) {
@@ -441,6 +465,26 @@ export class ScriptProgress implements ScriptObserver {
     const advice = this.describeNearest(hasNearest ? wait : undefined, lengthen);
     return at(waiting, msg('script/with-advice', '{reason}. {advice}', { reason, advice }));
   }
+}
+
+function isIdling(cut: ScriptCall): boolean {
+  const site = callSiteOf(cut.site);
+  if (site === undefined) return false;
+  const lines = readSourceLines(site) ?? [];
+  const [before = '', own = '', after = ''] = [-2, -1, 0].map((offset) => lines[site.line + offset]);
+  // Of the next line, only a brace that closes the loop counts.
+  return idleLoop.test(`${before} ${own} ${after.trim().charAt(0)}`);
+}
+
+function describeLoop({ name, site }: ScriptCall): ReturnType<StartedItem['describe']> {
+  return at(
+    callSiteOf(site),
+    msg(
+      'script/stuck-in-loop',
+      'the nemesis script never left the loop around `{name}`, and injected no fault in it. Correct its condition, or increase `durationMs`',
+      { name },
+    ),
+  );
 }
 
 function hasNoTimeout(wait: ScriptWait): boolean {

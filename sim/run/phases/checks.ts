@@ -97,6 +97,7 @@ export function checkRun(run: RunParts): RunInfo {
   };
   // A smaller run, or one that a violation has ended early, may cut a script off anywhere.
   if (found.length === 0 && isWhole) closeScripts(run);
+  run.reads.closeFilters(world, run.history, isWhole);
   const activity = {
     ...activityOf(run, modelReport),
     ...(exercised && { exercised }),

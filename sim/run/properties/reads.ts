@@ -11,10 +11,11 @@
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { literal } from '../../base/literal.ts';
 import { nearName } from '../../base/near_name.ts';
 import type { NearMatch, PropertyRead } from '../../trace/activity.ts';
 import { type Assertions, isEmptyData, isPlainObject, isReport, watchAssertions } from './findings.ts';
+import { Filters, historyCallText, topicsLike } from './filters.ts';
+import type { History } from './history.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
 
@@ -60,6 +61,11 @@ export class Reads {
       always: Object.fromEntries(invariants),
       eventually: Object.fromEntries(liveness),
     };
+  }
+
+  /** Adds an open item for each filter that has selected nothing. Call it after the run's checks. */
+  closeFilters(world: World, history: History, isWhole: boolean): void {
+    for (const { filters, hasData } of this.properties) filters.close(world, history, { hasData, isWhole });
   }
 
   /** Lists each source that each property has read. `describeHistory` explains an empty selection of it. */
@@ -121,6 +127,7 @@ class PropertyReads {
   readonly sources = new Map<string, Source>();
   /** The empty topics that it passed to `none`. */
   readonly topicsGivenToNone = new Set<string>();
+  readonly filters: Filters;
   hasData = false;
   private readonly role: Role;
   private readonly appendOnly: ReadonlyMap<string, readonly string[]>;
@@ -129,32 +136,50 @@ class PropertyReads {
    * to `none`.
    */
   private readonly pendingReads: Read[] = [];
+  /** The state that records only the filters, and the view of it that records every read. */
+  private filtered: RunState | undefined;
   private view: RunState | undefined;
 
   constructor(id: string, role: Role, appendOnly: ReadonlyMap<string, readonly string[]>) {
     this.id = id;
     this.appendOnly = appendOnly;
     this.role = role;
+    this.filters = new Filters(role === 'check');
   }
 
   /** Wraps the property's function, so that each call records what it has read. */
   watch<Result>(property: (state: RunState) => Result): (state: RunState) => Result {
     return (state) => {
-      // Stop recording once the property has seen data. That saves time, because an invariant runs after
-      // every event.
-      if (this.hasData) return property(state);
-      this.pendingReads.length = 0;
-      // The view adds each read to `pendingReads`. All calls get the same `state`, so one view is enough.
-      this.view ??= this.stateView(state);
+      // All calls get the same `state`, so one view is enough.
+      if (this.filtered === undefined) {
+        const watched = this.filters.watch(state);
+        this.filtered = viewOf(state, (key, value) => Reflect.get(watched, key) ?? value);
+      }
       // This replaces the previous call's record of `none` and `unique`.
       const assertions = watchAssertions();
-      const result = property(this.view);
-      // A checker's report may rest on data of its own, so a call that returns one needs no reads.
-      const hasReports = Array.isArray(result) ? result.some(isReport) : isReport(result);
-      if (this.pendingReads.length > 0) this.classifyPendingReads(assertions, hasReports);
-      else if (!hasReports) this.noteCallWithoutReads(assertions);
-      return result;
+      // Other reads are not recorded once the property has seen data. That saves time, because an invariant
+      // runs after every event.
+      try {
+        return this.hasData ? property(this.filtered) : this.record(property, this.filtered, assertions);
+      } finally {
+        this.filters.endCall(assertions.expectedEmpty);
+      }
     };
+  }
+
+  private record<Result>(
+    property: (state: RunState) => Result,
+    state: RunState,
+    assertions: Assertions,
+  ): Result {
+    this.pendingReads.length = 0;
+    // The view adds each read to `pendingReads`.
+    const result = property((this.view ??= this.stateView(state)));
+    // A checker's report may rest on data of its own, so a call that returns one needs no reads.
+    const hasReports = Array.isArray(result) ? result.some(isReport) : isReport(result);
+    if (this.pendingReads.length > 0) this.classifyPendingReads(assertions, hasReports);
+    else if (!hasReports) this.noteCallWithoutReads(assertions);
+    return result;
   }
 
   /** Notes a call such as `unique(ids)` that read nothing from the run. Its list is then its only source. */
@@ -355,14 +380,6 @@ function callText(name: string, args: readonly unknown[]): string {
   return `${name}(${shown.map((each) => (typeof each === 'string' ? `'${each}'` : '...')).join(', ')})`;
 }
 
-/** Formats a call of `history`. A fault and a time differ between runs, but the source must not. */
-function historyCallText(filter: object | undefined): string {
-  const fields = Object.entries(filter ?? {}).map(
-    ([name, value]) => `${name}: ${typeof value === 'string' || name === 'client' ? literal(value) : '...'}`,
-  );
-  return fields.length === 0 ? 'history()' : `history({ ${fields.join(', ')} })`;
-}
-
 // --- Hints that explain why a source was empty
 
 const noStateRead = msg(
@@ -396,10 +413,7 @@ function explainEmptyTopic(world: World, topic: string): StructuredMessage {
 
 /** Describes the log lines that start with a similar topic, or else those that contain this one, if any. */
 function explainSimilarLines(messages: readonly string[], topic: string): StructuredMessage | undefined {
-  const wordCount = topic.split(' ').length;
-  // A line's topic is its first words, so a line that starts with punctuation suggests none.
-  const startingWithWord = messages.filter((message) => /^\w/.test(message));
-  const topics = countByFrequency(startingWithWord.map((message) => firstWords(message, wordCount)));
+  const topics = countByFrequency(topicsLike(topic, messages));
   const near = nearName(topic, [...topics.keys()]);
   if (near !== undefined) {
     const fields = { topic, near, lines: topics.get(near) ?? 0 };
@@ -439,11 +453,6 @@ function explainFailedExit(world: World): StructuredMessage | undefined {
     exits: failed.filter((exit) => exit.machine === machine).length,
     text: world.logs.lastLineOf(machine, atMs),
   });
-}
-
-/** Returns the first words of a log line, without punctuation at their end. */
-function firstWords(message: string, count: number): string {
-  return message.split(/\s+/, count).join(' ').replace(/\W+$/, '');
 }
 
 /** Shortens a message to the start of its first line. The excerpt moves right if needed to show `topic`. */

@@ -6,7 +6,7 @@
  *     HTTP requests never reached the database, or their writes never succeeded
  *     a property read nothing but empty data, or the model had no successful operation to check
  *     no fault reached anything
- *     something that was started never ended, such as a script's wait (../world/open_items.ts)
+ *     something that was started never ended, such as a script's wait or a filter (../world/open_items.ts)
  *     known failures kept every property from ever holding
  *
  * It is also so if any one run had a stale build, restarted a program without resetting its variables, made a
@@ -22,6 +22,7 @@ import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
 import { anyFaultKey, hasFollowedScript } from '../activity/script_progress.ts';
 import type { VerdictFacts } from '../../trace/summary/notes.ts';
+import { filterKeyPrefix } from '../properties/filters.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { CheckReport } from '../scenario/service.ts';
@@ -93,7 +94,7 @@ export function inconclusiveReasons(runs: readonly VerdictFacts[], scope: Scope)
     ...findStaleBuild(runs),
     ...findSharedVariables(runs),
     ...lostSubject(runs),
-    ...findNeverEnded(activities),
+    ...findNeverEnded(activities, mayLackData && !activities.some(hasFollowedScript)),
     ...failed,
     ...(mayLackData ? [] : findUnusedData(activities)),
     ...(scope === 'test' || activities.every(hasReadNothing) ? findEmptyReads(activities) : []),
@@ -104,9 +105,11 @@ export function inconclusiveReasons(runs: readonly VerdictFacts[], scope: Scope)
 }
 
 /** Returns a reason for each item that some run left open, unless one with its key ended in any run. */
-function findNeverEnded(runs: readonly Activity[]): InconclusiveReason[] {
+function findNeverEnded(runs: readonly Activity[], allowsEmptyFilters = true): InconclusiveReason[] {
   const endedKeys = new Set(runs.flatMap(({ ended = [] }) => ended));
-  const items = runs.flatMap(({ open = [] }) => open).filter(({ key }) => !endedKeys.has(key));
+  const items = runs
+    .flatMap(({ open = [] }) => open)
+    .filter(({ key }) => !endedKeys.has(key) && !(allowsEmptyFilters && key.startsWith(filterKeyPrefix)));
   return [...Map.groupBy(items, ({ key }) => key).values()].map(([item]) => ({
     id: startedWorkEnds.id,
     ...withLine(messageOf(item), item.location),

@@ -149,7 +149,10 @@ describe('waits that share a line', () => {
     });
     let round = 0;
     function* nemesis(n: Nemesis): Script {
-      for (round = 1; round < rounds; round++) yield* n.untilLog(lineOf(round));
+      for (round = 1; round < rounds; round++) {
+        yield* n.untilLog(lineOf(round));
+        n.links({ delayMinMs: 50 + round });
+      }
     }
     expect(undecided(nemesis, { machines: { app }, check: () => round === 5 })).toEqual([]);
   });
@@ -191,10 +194,6 @@ describe('a script without a fault', () => {
       *'skips it by chance'(n) {
         yield* n.untilBoundary({ target: 'journal' }, 500);
         if (n.random.below(1_000_000) === 0) n.kill(1);
-      },
-      *'polls in vain'(n) {
-        while (n.isUp(2)) yield* n.sleep(50);
-        n.kill(1);
       },
     } satisfies Record<string, FaultScript>),
   )('passes as a single run, but not as a test of one seed, if it %s', (_, nemesis) => {
@@ -323,6 +322,19 @@ describe('a script that the fault phase cuts off', () => {
         n.kill(1);
         for (;;) yield* n.sleep(50);
       },
+      *'a loop that idles in a block'(n) {
+        n.kill(1);
+        while (true) {
+          yield* n.sleep(50);
+        }
+      },
+      *'a polling loop that it has left before'(n) {
+        for (;;) {
+          while (n.isUp(1) && n.nowNs < 200e6) yield* n.sleep(50);
+          if (n.isUp(1)) n.kill(1);
+          yield* n.sleep(50);
+        }
+      },
       *'a polling loop that ends'(n) {
         n.kill(1);
         while (n.isUp(1)) yield* n.sleep(50);
@@ -359,6 +371,36 @@ describe('a script that the fault phase cuts off', () => {
     expect(violations).toEqual([]);
     expect(faultSchedule.map(({ kind }) => kind)).not.toContain('crash');
   });
+});
+
+it.each<[string, FaultScript]>(
+  Object.entries({
+    *'before any fault'(n) {
+      while (n.isUp(2)) yield* n.sleep(50);
+      n.kill(1);
+    },
+    *'after a fault'(n) {
+      yield* n.bounce(1, 10);
+      while (n.leader() !== 99) yield* n.sleep(100);
+      n.crash(1);
+    },
+    *'with its fault inside'(n) {
+      n.kill(2);
+      for (;;) {
+        yield* n.untilBoundary({ kind: 'write' });
+        if (n.leader() === 99) n.crash(1);
+      }
+    },
+    *'in the first round of another'(n) {
+      for (;;) {
+        n.kill(2);
+        while (n.isUp(1)) yield* n.until(() => false, 50);
+        n.restart(2);
+      }
+    },
+  } satisfies Record<string, FaultScript>),
+)('a script that never leaves a loop %s is inconclusive', (_, nemesis) => {
+  expect(undecided(nemesis)).toEqual(leftOpen(/never left the loop/));
 });
 
 describe('a call whose fault has nothing to act on', () => {

@@ -44,14 +44,15 @@ export interface EtcdNemesisMethods extends EtcdFaultMethods, RunbookSteps {
   disarmFailpoints(members?: MachineList): void;
   /**
    * Sends an administrative request to `via` (default: a random member that accepts requests) and waits.
-   * Returns `ok`, the error's text, or `no response`. Throws UsageError if `via` does not accept requests.
+   * Returns `ok`, the error's text, or `no response`. A request that never succeeds makes a test
+   * inconclusive, unless it is inside `ifPossible`. Throws UsageError if `via` does not accept requests.
    */
   admin(request: ClusterRequest, member: MachineRef, via?: MachineRef): Script<string>;
-  /** Like `admin`, but does not wait. */
+  /** Like `admin`, but does not wait, and need not succeed. */
   sendAdmin(request: ClusterRequest, member: MachineRef, via: MachineRef): boolean;
   /**
-   * Adds a spare machine to the cluster as a member and, if the change took effect, starts it. Returns `ok`,
-   * the error's text, or `no response`.
+   * Adds a spare machine to the cluster as a member and, if the change took effect, starts it. Returns the
+   * same as `admin`, and must succeed like it.
    */
   addMember(member: MachineRef, how?: 'addMember' | 'addLearner'): Script<string>;
 }
