@@ -34,7 +34,7 @@ export interface Row {
   readonly covers: readonly (typeof topics)[number][];
   /** The outcome of the broken program. It is `passed` for a bug that only gets a warning. */
   readonly outcome: 'failed' | 'inconclusive' | 'passed';
-  /** A part of what every column must report for the broken program, such as a property's id. */
+  /** What every column must report for the broken program. A test's shards keep only a violation's id. */
   readonly cause: string | RegExp;
   /** The source of the scenario's fields. The exports of `detcd` need no import. */
   readonly scenario: string;

@@ -235,7 +235,7 @@ export const rows: readonly Row[] = [
     name: 'skips-every-test',
     covers: ['tested something', 'node', 'tests()'],
     outcome: 'inconclusive',
-    cause: 'no test ran and passed',
+    cause: /no test ran and passed|tests\/usable/,
     files: {
       ...server('response.end();'),
       'app.e2e.mjs': `import { test } from 'node:test';
