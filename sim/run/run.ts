@@ -57,6 +57,7 @@ import {
   replacedByBaseline,
   type Survey,
 } from './verdict/works_without_faults.ts';
+import type { Replay } from './workload/workload_program.ts';
 import { RunStopped, type World } from './world/world.ts';
 
 export { injectsFaults, type RunRequest, worldSeedOf } from './phases/request.ts';
@@ -97,7 +98,9 @@ export function openRun(request: RunRequest): Run {
 }
 
 /** Starts a run again, with some fields of its request replaced. */
-type Restart = (edits: Partial<RunRequest>) => Run;
+type Restart = (edits: Partial<RunRequest>, changes?: object) => Run;
+
+const withoutProperties = { always: {}, sometimes: {} };
 
 /** A run that can be advanced and inspected. Create it with `openRun`. */
 export class Run {
@@ -171,7 +174,7 @@ export class Run {
   close(): RunFile {
     this.finish();
     const checked = this.guarded(() =>
-      this.world.isStopped ? describeStoppedRun(this.parts) : checkRun(this.parts),
+      this.world.isStopped ? describeStoppedRun(this.parts) : checkRun(this.parts, this.replay),
     );
     const info = { ...checked, verdict: withoutUnsimulated(checked.verdict) };
     this.dispose();
@@ -185,7 +188,7 @@ export class Run {
   closeAsBaseline(): Baseline {
     const sites = surveySites(this.parts);
     this.finish();
-    const baseline = this.guarded(() => summarizeBaseline(this.parts, sites));
+    const baseline = this.guarded(() => summarizeBaseline(this.parts, sites, this.replay));
     this.dispose();
     return baseline;
   }
@@ -225,6 +228,15 @@ export class Run {
       throw error;
     }
   }
+
+  private readonly replay: Replay<RunParts> = (prepare) =>
+    withoutGuard(() => {
+      const silent = { console: undefined, onTestOutput: undefined, capture: undefined };
+      const run = this.restart({ ...silent, faultSchedule: this.faultSchedule }, withoutProperties);
+      prepare(run.parts);
+      run.finish();
+      run.dispose();
+    });
 
   /** Replays a run that lacks a `yield*`, and throws that error with its line if it recurs. */
   private throwWithLine(): void {
@@ -326,7 +338,7 @@ function startRun(request: RunRequest, baselineFor: BaselineFinder, changes?: ob
   // The top level of the scenario's file has already printed when it was loaded.
   const own = withConsole(undefined, () => origin.reload?.()) ?? request.scenario;
   const scenario = changes === undefined ? own : { ...own, ...changes };
-  const restart: Restart = (edits) => startRun({ ...request, ...edits }, baselineFor, changes);
+  const restart: Restart = (edits, own = changes) => startRun({ ...request, ...edits }, baselineFor, own);
   const create = (): Run =>
     new Run({ ...request, scenario }, origin, baselineFor, numberOf(request.scenario), restart);
   return withConsole(request.console, () => deterministic(create));
@@ -346,7 +358,6 @@ export function baselineOf(
     ...(leftOutTests && { leftOutTests }),
   };
   const simulate = () => {
-    const withoutProperties = { always: {}, sometimes: {} };
     const run = startRun(inputs, () => undefined, withoutProperties);
     return { result: run.closeAsBaseline(), world: run.world };
   };

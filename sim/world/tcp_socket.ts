@@ -151,6 +151,8 @@ export class TcpSocket {
   private awaitedWindow = false;
   private isBlocked = false;
   private isShutDown = false;
+  /** See `ConnectionTap.hidesClose`. The socket then has nothing to read, and discards what is written. */
+  private isCloseHidden = false;
 
   private receivedCount = 0;
   /** How many bytes of the next segment have arrived ahead of the rest. */
@@ -217,7 +219,7 @@ export class TcpSocket {
 
   /** Whether the handshake has succeeded, and this end knows of no failure since. */
   get isEstablished(): boolean {
-    return this.state === 'established';
+    return this.state === 'established' || this.isCloseHidden;
   }
 
   /**
@@ -230,11 +232,12 @@ export class TcpSocket {
 
   /** Whether `read` would return something other than EAGAIN. */
   get isReadable(): boolean {
-    return this.unread.length > 0 || this.hasPeerEnded || this.state === 'over';
+    return this.unread.length > 0 || ((this.hasPeerEnded || this.state === 'over') && !this.isCloseHidden);
   }
 
   /** The number of bytes that `write` would accept now. */
   get writableBytes(): number {
+    if (this.isCloseHidden) return this.capacityBytes;
     if (this.state !== 'established' || this.isShutDown) return 0;
     return Math.max(0, this.capacityBytes - this.window.bufferedBytes);
   }
@@ -291,7 +294,7 @@ export class TcpSocket {
    * Bytes that arrived before an error are returned first.
    */
   read(bytesMax = segmentBytesMax): Uint8Array | null | TcpErrorCode | 'EAGAIN' {
-    if (!this.isReadable) return 'EAGAIN';
+    if (this.hidesClose() || !this.isReadable) return 'EAGAIN';
     if (this.unread.length > 0 || this.hasPeerEnded) this.boundary('receive');
     const { tcp, local, peer } = this;
     if (this.unread.length === 0) return this.hasPeerEnded ? null : this.takeError();
@@ -321,6 +324,11 @@ export class TcpSocket {
    * has closed.
    */
   write(bytes: Uint8Array): number | TcpErrorCode {
+    if (this.hidesClose()) {
+      this.tap?.onWrite(bytes);
+      this.hidesClose();
+      return bytes.length;
+    }
     if (this.isUnix && this.peer?.isReleased === true) return 'EPIPE';
     if (this.state === 'over' || this.isShutDown) return this.takeError() ?? 'EPIPE';
     const count = Math.min(bytes.length, this.writableBytes);
@@ -336,6 +344,16 @@ export class TcpSocket {
     this.probeWindow();
     if (count > 0) this.boundary('send');
     return count;
+  }
+
+  /** Asks the tap, if the peer's own close is next to read. A connection that a fault has ended is not hidden. */
+  private hidesClose(): boolean {
+    const { peer, isCloseHidden: wasHidden } = this;
+    const isNext = this.unread.length === 0 && (this.hasPeerEnded || this.state === 'over');
+    const isClosed = isNext && !this.isReleased && peer?.isReleased === true && peer.failure === null;
+    this.isCloseHidden = isClosed && this.tap?.hidesClose?.() === true;
+    if (wasHidden && !this.isCloseHidden) this.wake();
+    return this.isCloseHidden;
   }
 
   /** Ends the outgoing stream. The socket still receives. */

@@ -1,16 +1,12 @@
-/**
- * Follows the requests of an HTTP/1 connection (see request_tap.ts). Go's server closes a connection only
- * once the handler has returned. Node's does so as soon as the client has left, and
- * runtimes/node/abandoned_requests.ts then follows the handler.
- */
+/** Follows the requests of an HTTP/1 connection (see request_tap.ts). */
 import { type HttpHead, HttpDecoder, headerValues } from '../../protocols/http1.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { isInterim } from './http_tap.ts';
 import {
-  type FollowedRequest,
   namesOnlyEvents,
   type ReceivedRequest,
+  type RequestFollower,
   type RequestObserver,
   staysOpen,
 } from './received_request.ts';
@@ -18,13 +14,9 @@ import {
 interface Exchange {
   readonly request: ReceivedRequest;
   readonly acceptsOnlyEvents: boolean;
-  readonly onEnd: ReturnType<RequestObserver>;
+  readonly follower: RequestFollower;
   /** Whether the server has read all of the request. */
   isRead: boolean;
-}
-
-function handOver(request: ReceivedRequest, end: FollowedRequest['end']): FollowedRequest {
-  return { end, setAwaited: (isAwaited) => void (request.awaitsServer = () => isAwaited) };
 }
 
 /** The server's end of an HTTP/1 connection. Responses answer requests in order. */
@@ -68,29 +60,18 @@ export class Http1RequestTap implements ConnectionTap {
       if (part.kind === 'head') {
         request.hasHead = !isInterim(part.status);
         if (staysOpen(part) || request.method === 'CONNECT') return this.onClose();
-      } else if (part.kind === 'end' && request.hasHead) open.shift()?.onEnd(true);
+      } else if (part.kind === 'end' && request.hasHead) open.shift()?.follower.onEnd(true);
     }
   }
 
   onClose(): void {
     this.isOver = true;
-    for (const { onEnd } of this.open.splice(0)) onEnd(false);
+    for (const { follower } of this.open.splice(0)) follower.onEnd(false);
   }
 
-  /**
-   * Lets the request that is being served outlive the connection, if its client has sent all of it and has
-   * then left.
-   */
-  keepOpen(): FollowedRequest | undefined {
-    const { socket, open } = this;
-    const [oldest] = open;
-    if (oldest?.isRead !== true || (socket.isEstablished && !socket.hasPeerEnded)) return undefined;
-    open.shift();
-    this.onClose();
-    // Even the headers of an event stream may wait for the first event.
-    if (!oldest.acceptsOnlyEvents || oldest.request.hasHead) return handOver(oldest.request, oldest.onEnd);
-    oldest.onEnd(false);
-    return undefined;
+  hidesClose(): boolean {
+    const [oldest] = this.open;
+    return oldest?.isRead === true && oldest.follower.keepsWaiting();
   }
 
   private begin(head: HttpHead): void {
@@ -107,7 +88,12 @@ export class Http1RequestTap implements ConnectionTap {
       awaitsServer: () => this.awaitsServer(exchange),
     };
     const acceptsOnlyEvents = namesOnlyEvents(head, 'accept');
-    const exchange: Exchange = { request, acceptsOnlyEvents, onEnd: this.observer(request), isRead: false };
+    const exchange: Exchange = {
+      request,
+      acceptsOnlyEvents,
+      follower: this.observer(request),
+      isRead: false,
+    };
     this.open.push((this.newest = exchange));
   }
 

@@ -1,10 +1,10 @@
 /**
  * Follows the streams of an HTTP/2 connection, which include the calls of gRPC (see request_tap.ts).
  *
- * While its client is there, a stream waits for the server once the request is complete, unless flow control
- * holds the response back. The client has left once either side resets the stream, the connection is lost, or
- * gRPC's deadline has passed. The server's library reports that by itself, so it says nothing of the handler,
- * and from then on the runtime decides.
+ * A stream waits for the server once the request is complete, unless flow control holds the response back. A
+ * client gives up by resetting the stream, by closing the connection, or with gRPC's deadline. If the server
+ * learns of that, its library ends the stream by itself, and only Go's runtime can tell whether the handler
+ * has returned.
  */
 import { codeNames } from '../../../core/base/grpc_codes.ts';
 import { readBigEndian } from '../../protocols/decoder.ts';
@@ -16,9 +16,9 @@ import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { isInterim } from './http_tap.ts';
 import type { ProcessHost } from './process.ts';
 import {
-  type FollowedRequest,
   namesOnlyEvents,
   type ReceivedRequest,
+  type RequestFollower,
   type RequestObserver,
 } from './received_request.ts';
 
@@ -35,7 +35,7 @@ interface Stream extends ServedStream {
   readonly request: ReceivedRequest;
   readonly acceptsOnlyEvents: boolean;
   /** Undefined once the request has ended, which an event stream does while it is open. */
-  onEnd: ReturnType<RequestObserver> | undefined;
+  follower: RequestFollower | undefined;
   /** Whether the server has read all of the request. */
   isRead: boolean;
   /** Whether the runtime knows that it has a single response. */
@@ -48,6 +48,9 @@ interface Stream extends ServedStream {
 const defaultWindowBytes = 65_535;
 const initialWindowSetting = 4;
 const settingBytes = 6;
+/** The place of a frame's type, and a type that a receiver must ignore (section 4.1). */
+const typeOffset = 3;
+const unknownFrameType = 0xf0;
 const deadlineExceeded = codeNames.indexOf('DeadlineExceeded');
 
 const endsData = ({ type, flags }: Http2Frame): boolean =>
@@ -64,6 +67,7 @@ export class Http2RequestTap implements ConnectionTap {
   /** By id. A stream that its client has left stays until its runtime ends it. */
   private readonly streams = new Map<number, Stream>();
   private lastId = 0;
+  private readBytes = 0;
   private connectionWindowBytes = defaultWindowBytes;
   private initialWindowBytes = defaultWindowBytes;
   private hasClientGoneAway = false;
@@ -81,13 +85,14 @@ export class Http2RequestTap implements ConnectionTap {
   }
 
   onRead(bytes: Uint8Array): void {
+    this.readBytes += bytes.length;
     for (const { frame, part } of this.requests.pushFrames(bytes)) {
       if (part?.kind === 'headers' && part.stream > this.lastId) this.begin(part.stream, part.headers);
       if (frame.stream === 0) this.onConnectionFrame(frame);
       const stream = this.streams.get(frame.stream);
       if (stream === undefined) continue;
       if (frame.type === FrameType.window) stream.creditBytes += incrementOf(frame);
-      else if (part?.kind === 'reset') this.leave(stream);
+      else if (part?.kind === 'reset') this.onReset(stream, frame, bytes);
       else stream.isRead ||= endsData(frame) || (part?.kind === 'headers' && part.endsStream);
     }
   }
@@ -112,16 +117,22 @@ export class Http2RequestTap implements ConnectionTap {
       else this.leave(stream);
   }
 
-  /** Lets the runtime follow the handler of a stream, unless that has ended. */
-  follow(id: number, isUnary: boolean): FollowedRequest | undefined {
+  hidesClose(): boolean {
+    return this.streams.keys().some((id) => this.keepsWaiting(id));
+  }
+
+  /** Whether the server is not to learn that the client of a stream has given up. */
+  keepsWaiting(id: number): boolean {
     const stream = this.streams.get(id);
-    if (stream === undefined) return undefined;
-    stream.isUnary = isUnary;
-    stream.request.mayBeStream &&= !isUnary;
-    return {
-      end: (hasResponse) => this.end(id, hasResponse),
-      setAwaited: (isAwaited) => void (stream.isHandled = () => isAwaited),
-    };
+    return stream?.isOpen === true && stream.isRead && stream.follower?.keepsWaiting() === true;
+  }
+
+  /** Records that a stream is a call with a single response, which only its runtime knows. */
+  setUnary(id: number): void {
+    const stream = this.streams.get(id);
+    if (stream === undefined) return;
+    stream.isUnary = true;
+    stream.request.mayBeStream = false;
   }
 
   private begin(id: number, headers: HeaderList): void {
@@ -143,13 +154,21 @@ export class Http2RequestTap implements ConnectionTap {
       isOpen: true,
       isHandled: () => false,
       acceptsOnlyEvents: namesOnlyEvents({ headers }, 'accept'),
-      onEnd: method === 'CONNECT' ? undefined : this.observer(request),
+      follower: method === 'CONNECT' ? undefined : this.observer(request),
       isRead: false,
       isUnary: false,
       creditBytes: 0,
     };
     this.streams.set((this.lastId = id), stream);
     this.onStream(stream);
+  }
+
+  /** Hides a reset by changing its type in `bytes`, unless the server has read that type earlier. */
+  private onReset(stream: Stream, { stream: id, start }: Http2Frame, bytes: Uint8Array): void {
+    const at = start + typeOffset - (this.readBytes - bytes.length);
+    // The first bytes are only a copy of what the server reads.
+    if (at >= 0 && this.readBytes > bytes.length && this.keepsWaiting(id)) bytes[at] = unknownFrameType;
+    else this.leave(stream);
   }
 
   private onConnectionFrame(frame: Http2Frame): void {
@@ -173,8 +192,8 @@ export class Http2RequestTap implements ConnectionTap {
     stream.request.hasHead = true;
     stream.request.mayBeStream = !stream.isUnary;
     if (!namesOnlyEvents({ headers }, 'content-type')) return;
-    stream.onEnd?.(false);
-    stream.onEnd = undefined;
+    stream.follower?.onEnd(false);
+    stream.follower = undefined;
   }
 
   private leave(stream: Stream): void {
@@ -187,7 +206,7 @@ export class Http2RequestTap implements ConnectionTap {
     if (stream === undefined) return;
     this.streams.delete(id);
     stream.isOpen = false;
-    stream.onEnd?.(hasResponse);
+    stream.follower?.onEnd(hasResponse);
   }
 
   private awaitsServer(stream: Stream): boolean {

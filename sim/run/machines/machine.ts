@@ -467,6 +467,8 @@ interface FrozenTimer {
 
 /** A machine's clock and its process's timers. Timers follow this clock through drift and freezes. */
 class MachineClock implements Clock {
+  /** Whether an experiment keeps it frozen, whatever the faults and their repair do. */
+  isHeld = false;
   private readonly world: World;
   private readonly machine: number;
   private readonly incarnationNow: () => number;
@@ -534,7 +536,7 @@ class MachineClock implements Clock {
     });
     const frozen = this.frozenTimers;
     this.frozenTimers = [];
-    clock.run(scheduler.nowNs, how);
+    clock.run(scheduler.nowNs, this.isHeld ? { ...how, frozen: true } : how);
     for (const timer of [...frozen, ...timers]) this.arm(timer.token, timer.incarnation, timer.dueLocalNs);
   }
 

@@ -25,14 +25,15 @@ export interface ReceivedRequest extends RequestLine {
   awaitsServer(): boolean;
 }
 
-/** Is given each request, and returns the function to call when it ends. */
-export type RequestObserver = (request: ReceivedRequest) => (hasResponse: boolean) => void;
-
-/** A request whose end only its runtime can see. */
-export interface FollowedRequest {
-  setAwaited(isAwaited: boolean): void;
-  end(hasResponse: boolean): void;
+/** Follows one request. */
+export interface RequestFollower {
+  /** Is called when the client gives up. Returns whether the server is to go on as if the client waited. */
+  keepsWaiting(): boolean;
+  onEnd(hasResponse: boolean): void;
 }
+
+/** Is given each request. */
+export type RequestObserver = (request: ReceivedRequest) => RequestFollower;
 
 /** Whether a header's only type is that of an event stream. */
 export function namesOnlyEvents(

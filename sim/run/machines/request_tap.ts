@@ -6,7 +6,7 @@
  *     it writes the last byte of the response        ended, whether or not that arrives
  *     it starts an event stream, or an upgrade       ended, because those may stay open
  *     it closes the connection, or its process ends  ended
- *     the client leaves                              the runtime follows the handler from then on
+ *     the client gives up                            open if that is hidden from it (normal/open_requests.ts)
  */
 import { type ByteString, concatBytes, fromBytes, toBytes } from '../../../core/base/bytes.ts';
 import { http2Preface } from '../../protocols/http2.ts';
@@ -92,6 +92,10 @@ export class RequestTap implements ConnectionTap {
 
   onClose(): void {
     this.protocol?.onClose();
+  }
+
+  hidesClose(): boolean {
+    return this.protocol?.hidesClose() === true;
   }
 
   private decide(isHttp2: boolean): void {

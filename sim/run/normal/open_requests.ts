@@ -8,13 +8,19 @@
  *
  * A stream of HTTP/2 or gRPC may stay open unless the baseline shows that those of its route end.
  *
+ * A server that learns of its client's timeout may drop the request, which would hide a hang. So a client that
+ * gives up may keep waiting, as far as the server can tell:
+ *
+ *     after a fault, if the baseline shows that the route responds    it waits, for one request at a time
+ *     otherwise, since leaving may be what the scenario tests         it leaves, and waits in a replay
+ *
  * A server in a test's own process may be a stub that is meant to hang, so only its prompt routes count.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { literal } from '../../base/literal.ts';
-import { msg, verbatim } from '../../base/message.ts';
+import { messageOf, msg, verbatim } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
-import { hintDetail, type Property } from '../../trace/violation.ts';
+import { hintDetail, type Property, type Violation } from '../../trace/violation.ts';
 import {
   createKindClassifier,
   exemptionOf,
@@ -23,10 +29,11 @@ import {
   routeOf,
 } from '../activity/operation_kinds.ts';
 import { parseHttpUrl } from '../machines/http_exchange.ts';
-import type { ReceivedRequest } from '../machines/received_request.ts';
+import type { ReceivedRequest, RequestFollower } from '../machines/received_request.ts';
 import { observeRequests } from '../machines/request_tap.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import type { Attempt } from '../workload/attempt.ts';
+import type { Replay } from '../workload/workload_program.ts';
 import type { StartedItem } from '../world/open_items.ts';
 import type { World } from '../world/world.ts';
 import { findRouteSpeeds, heldNs, type RouteSpeed, type RouteSpeeds } from './route_speeds.ts';
@@ -62,7 +69,9 @@ interface OpenRequest {
   end?: { readonly atNs: number; readonly hasResponse: boolean };
   /** Whether its test has waited in vain until the deadline. The end of that process then ends nothing. */
   isOverdue?: true;
-  /** It is looked up only for a request that is still open after the workload. */
+  /** Set once its client has given up: whether the server goes on as if that client waited. */
+  keepsWaiting?: boolean;
+  /** It is looked up only if its client gives up, or if it is still open after the workload. */
   sender?: Sender;
 }
 
@@ -74,6 +83,8 @@ interface Sender {
 }
 
 const routeNameOf = ({ method, target }: ReceivedRequest): string => `${method} ${routeOf(target) ?? target}`;
+
+const requestNameOf = ({ method, target }: ReceivedRequest): string => `${method} ${target}`;
 
 const isLocal = ({ client, server }: ReceivedRequest): boolean => client === server;
 
@@ -98,8 +109,16 @@ export class OpenRequests {
   /** The open requests that clients serve themselves. */
   private readonly local = new Set<OpenRequest>();
   private classify: KindClassifier | undefined;
-  /** The routes that have had a complete response. */
-  private readonly responsive = new Set<string>();
+  /** By route: when the server read the latest request that has had a complete response. */
+  private readonly responsive = new Map<string, number>();
+  /** By client: the request for which it waits after it has given up. */
+  private readonly waiting = new Map<number, OpenRequest>();
+  /** The requests whose clients have left, and of which only a replay can show whether they hang. */
+  private readonly left: OpenRequest[] = [];
+  /** In that replay, the clients wait for every request that a server has read until then. */
+  private waitsUntilNs = -1;
+  private hasLoadedBaseline = false;
+  private baseline: ReturnType<Expectations['findBaseline']>;
   /** The exempt operations that have already excused a request. */
   private readonly used = new Set<Attempt>();
 
@@ -108,6 +127,55 @@ export class OpenRequests {
     this.attempts = attempts;
     this.expectations = expectations;
     observeRequests(world, (request) => this.add(request));
+  }
+
+  /** Reports the hangs that show only in a replay, in which the clients that have left wait. */
+  experiment(replay: Replay<{ readonly world: World; readonly requests: OpenRequests | undefined }>): void {
+    const suspects = this.left.filter(({ request, readNs }) => {
+      const respondedNs = this.responsive.get(routeNameOf(request));
+      // The last long poll has nothing left to report, and a stream may be endless.
+      return respondedNs === undefined ? !request.hasHead : respondedNs > readNs;
+    });
+    const awaited = suspects.filter((own) => this.mustEnd(own));
+    if (awaited.length === 0) return;
+    let found: readonly Violation[] = [];
+    replay(({ world, requests }) => {
+      if (requests) requests.waitsUntilNs = awaited.reduce((ns, { readNs }) => Math.max(ns, readNs), 0);
+      found = world.violations;
+    });
+    for (const hang of found.filter(({ id }) => id === noHang.id)) {
+      const { subject, cause, details, fields } = hang;
+      const own = awaited.find(({ request }) => requestNameOf(request) === fields['request']) ?? awaited[0];
+      const { evidence = [] } = this.describe(own as OpenRequest);
+      const context = { ...(subject && { subject }), ...(cause && { cause }), details, evidence };
+      this.world.report(noHang, messageOf(hang), context);
+    }
+  }
+
+  /** A process cannot compute the baseline, so this does between two events. */
+  private readonly loadBaseline = (): void => {
+    if (this.world.hasHadFault && !this.hasLoadedBaseline) {
+      this.hasLoadedBaseline = true;
+      this.baseline = this.expectations.findBaseline();
+    }
+  };
+
+  /** Decides for a request whose client has just given up. It is called from the server's process. */
+  private keepsWaiting(own: OpenRequest): boolean {
+    const { request, readNs } = own;
+    if (readNs <= this.waitsUntilNs) return true;
+    const { stoppedNs } = this.attempts;
+    const speed = this.baseline?.speedOf(request) ?? 'staysOpen';
+    // The end of the workload cuts off a long poll, after which nothing is left to report.
+    const isCutOff = readNs < stoppedNs && stoppedNs < Infinity;
+    if (speed === 'staysOpen' || (isCutOff && (speed === 'ends' || stoppedNs - readNs < 2 * heldNs))) {
+      if (request.awaitsServer()) this.left.push(own);
+      return false;
+    }
+    const other = this.waiting.get(request.client);
+    if ((other !== undefined && this.isAwaited(other)) || !this.isAwaited(own)) return false;
+    this.waiting.set(request.client, own);
+    return true;
   }
 
   /** Call it when a baseline has ended. */
@@ -132,7 +200,7 @@ export class OpenRequests {
     return awaited.some(({ isOverdue }) => isOverdue !== true);
   }
 
-  private add(request: ReceivedRequest): (hasResponse: boolean) => void {
+  private add(request: ReceivedRequest): RequestFollower {
     const { world } = this;
     const own: OpenRequest = { request, readNs: world.scheduler.nowNs, event: world.trace.length - 1 };
     const item: StartedItem = {
@@ -147,22 +215,30 @@ export class OpenRequests {
     if (isLocal(request)) this.local.add(own);
     if (!isLocal(request) || world.hasHadFault) world.declare(noHang);
     world.openItems.add(item);
-    return (hasResponse) => {
+    world.observe(this.loadBaseline);
+    const onEnd = (isComplete: boolean): void => {
+      const hasResponse = isComplete && own.keepsWaiting !== false;
       this.local.delete(own);
+      if (this.waiting.get(request.client) === own) this.waiting.delete(request.client);
       if (own.isOverdue) return;
       world.openItems.end(item);
       own.end = { atNs: world.scheduler.nowNs, hasResponse };
-      if (hasResponse) this.responsive.add(item.key);
+      if (hasResponse)
+        this.responsive.set(item.key, Math.max(own.readNs, this.responsive.get(item.key) ?? 0));
     };
+    return { onEnd, keepsWaiting: () => (own.keepsWaiting ??= this.keepsWaiting(own)) };
   }
 
   private isAwaited(own: OpenRequest): boolean {
+    return own.isOverdue === true || (own.request.awaitsServer() && this.mustEnd(own));
+  }
+
+  private mustEnd(own: OpenRequest): boolean {
     const { request, readNs } = own;
     const { mayStayOpen = [] } = this.expectations;
-    if (own.isOverdue) return true;
     if (isLocal(request) && !this.isPrompt(request)) return false;
     if (request.mayBeStream && this.speedOf(request) === 'staysOpen') return false;
-    if (!request.awaitsServer() || mayStayOpen.some((route) => matches(route, request))) return false;
+    if (mayStayOpen.some((route) => matches(route, request))) return false;
     if (this.senderOf(own).kind !== null) return true;
     // Even a busy long poll stays open once the workload has stopped, because nothing is left to report.
     return this.isPrompt(request) && this.attempts.stoppedNs - readNs >= 2 * heldNs;
@@ -243,7 +319,7 @@ export class OpenRequests {
     const { attempt, kind } = this.senderOf(own);
     const fields = {
       machine: world.nameOf(request.server),
-      request: `${request.method} ${request.target}`,
+      request: requestNameOf(request),
       clients: [world.nameOf(request.client)],
       sentNs: attempt?.startNs ?? own.readNs,
       seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),

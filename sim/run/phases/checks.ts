@@ -28,6 +28,7 @@ import {
   isBaselineRun,
   requireSuccess,
 } from '../verdict/works_without_faults.ts';
+import type { Replay } from '../workload/workload_program.ts';
 
 const notIdle: Property = {
   id: 'workload/not-idle',
@@ -49,7 +50,7 @@ const noFaultPhase: CheckReport = {
 };
 
 /** Ends the run, and returns its description with the verdict. */
-export function checkRun(run: RunParts): RunInfo {
+export function checkRun(run: RunParts, replay: Replay<RunParts>): RunInfo {
   const { services, state, world, objectives } = run;
   const { scenario, faultSchedule } = run.request;
   const growth = [...world.gauges].flatMap((gauge) => gauge.findGrowth());
@@ -63,6 +64,7 @@ export function checkRun(run: RunParts): RunInfo {
   const { metrics, error: metricsError } = objectives.metricsOf(scenario, state);
   run.evaluateGoals();
   const exercised = checkDataAccess(run);
+  experiment(run, replay, [...historyReports, finalReport, modelReport]);
   const isBaseline = isBaselineRun(run.request, world) && injectsFaults(scenario);
   const attempts = run.clients.ended ?? [];
   if (isBaseline && requireSuccess(world, scenario, countKinds(run)) && world.violations.length === 0) {
@@ -118,10 +120,22 @@ export function checkRun(run: RunParts): RunInfo {
   };
 }
 
+/**
+ * Asks the questions that only a replay can answer, unless the run has failed. It follows the user's
+ * properties, because a replay may change the variables that they share with the scripts.
+ */
+function experiment(run: RunParts, replay: Replay<RunParts>, reports: readonly CheckReport[]): void {
+  const { world, program, requests } = run;
+  const found = [world, ...reports].flatMap(({ violations }) => violations);
+  if (world.isStopped || found.some((each) => world.isNew(each))) return;
+  requests?.experiment(replay);
+  program?.experiment?.(replay);
+}
+
 const noRoutes = () => 'staysOpen' as const;
 
 /** Returns what a run without faults shows about normal service. `sites` has surveyed it from the start. */
-export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
+export function summarizeBaseline(run: RunParts, sites: SiteSurvey, replay: Replay<RunParts>): Baseline {
   const { world, clients } = run;
   const { scenario } = run.request;
   const attempts = (clients.ended ?? []).filter(({ isScripted }) => isScripted);
@@ -129,6 +143,7 @@ export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
   const classify = createKindClassifier(clients.ended === undefined ? all : attempts, world);
   const kinds = Map.groupBy(attempts, (each) => kindOf(each, classify, scenario.operationKind));
   const operations = countOperations(world, all, classify, scenario.operationKind);
+  experiment(run, replay, []);
   requireSuccess(world, scenario, operations);
   return {
     latencyNs: run.objectives.workloadEvents().usualNs ?? 0,

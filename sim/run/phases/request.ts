@@ -22,7 +22,7 @@ export interface RunRequest extends RunParameters {
   /** The violation to list first if it occurs (default: the root cause). It does not change the run. */
   readonly failure?: FailureSelector | undefined;
   /** Gives the world a recorder, with or without source lines (default: none). It does not change the run. */
-  readonly capture?: 'sources' | 'messages';
+  readonly capture?: 'sources' | 'messages' | undefined;
   /**
    * Makes the run a draft for the shrinker, with at most this `recoveryMs` and a tighter default deadline. A
    * correct system can fail in a draft, so its verdict is never reported.

@@ -85,6 +85,12 @@ export interface WorkloadContext {
   readonly leftOutTests: readonly TestName[] | undefined;
 }
 
+/** The parts of a replay that an experiment changes. */
+export type ReplayedRun = Pick<WorkloadContext, 'world' | 'recovery'>;
+
+/** Repeats a run with its faults, and without its checks. `prepare` is called before the first event. */
+export type Replay<Run = ReplayedRun> = (prepare: (run: Run) => void) => void;
+
 /** Executes a workload program in one run. */
 export interface WorkloadRuntime {
   /** Whether it ends its setup and its final reads in time, and reports their failures (default false). */
@@ -108,6 +114,8 @@ export interface WorkloadRuntime {
   testWork?(): readonly TestWork[];
   /** Reports the violations that show only at the end of the run. */
   report?(): void;
+  /** Reports the violations that only a replay can show. Not called for a run that has already failed. */
+  experiment?(replay: Replay): void;
   /** Releases the runtime's resources outside the simulation. */
   dispose(): void;
 }

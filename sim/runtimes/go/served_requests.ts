@@ -21,6 +21,7 @@ function combine(taps: readonly Partial<ConnectionTap>[]): ConnectionTap {
     onRead: (bytes) => taps.forEach((tap) => tap.onRead?.(bytes)),
     onWrite: (bytes) => taps.forEach((tap) => tap.onWrite?.(bytes)),
     onClose: () => taps.forEach((tap) => tap.onClose?.()),
+    hidesClose: () => taps.some((tap) => tap.hidesClose?.()),
   };
 }
 

@@ -1,7 +1,5 @@
 /** The network system calls of a Node process. They run in the simulation's thread. */
-import { Http1RequestTap } from '../../run/machines/http1_request_tap.ts';
 import { Http2RequestTap } from '../../run/machines/http2_request_tap.ts';
-import type { FollowedRequest } from '../../run/machines/received_request.ts';
 import { RequestTap } from '../../run/machines/request_tap.ts';
 import { UdpSocket } from '../../run/machines/udp.ts';
 import type { Lookup } from '../../world/dns.ts';
@@ -31,9 +29,6 @@ export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote'> {
   readonly id: number;
 }
 
-/** Names a request whose handler is followed: by its socket's id for HTTP/1, and else by a string. */
-export type RequestKey = number | string;
-
 /** Creates the calls for DNS, TCP and UDP. */
 export function networkCalls(process: RemoteProcess) {
   const { world, machine } = process.host;
@@ -59,11 +54,9 @@ function tcpCalls(process: RemoteProcess) {
   const subscribers = new Map<number, CallbackId<SocketEvent>>();
   /** By the id of their callback. */
   const listeners = new Map<number, TcpListener>();
-  const requests = new Map<RequestKey, FollowedRequest>();
-  process.host.onEnd(() => requests.forEach((request) => request.end(false)));
-  const protocolTapOf = (id: number): RequestTap['protocol'] => {
+  const http2TapOf = (id: number): Http2RequestTap | undefined => {
     const tap = streams.get(id)?.socket.tap;
-    return tap instanceof RequestTap ? tap.protocol : undefined;
+    return tap instanceof RequestTap && tap.protocol instanceof Http2RequestTap ? tap.protocol : undefined;
   };
   let lastId = 0;
   const register = (socket: TcpSocket, listener?: TcpListener): SocketInfo => {
@@ -133,23 +126,9 @@ function tcpCalls(process: RemoteProcess) {
       if (socket?.isEstablished === true && ms <= timeoutMsMax)
         process.host.world.heartbeats.onIdleTimeout(socket.local);
     },
-    /** See abandoned_requests.ts. */
-    keepRequestOpen(id: number): void {
-      const tap = protocolTapOf(id);
-      const request = tap instanceof Http1RequestTap ? tap.keepOpen() : undefined;
-      if (request !== undefined) requests.set(id, request);
-    },
-    /** See http2_requests.ts. */
-    followStream(key: RequestKey, id: number, stream: number, isUnary: boolean): void {
-      const tap = protocolTapOf(id);
-      const request = tap instanceof Http2RequestTap ? tap.follow(stream, isUnary) : undefined;
-      if (request !== undefined) requests.set(key, request);
-    },
-    awaitRequest: (key: RequestKey, isAwaited: boolean): void => requests.get(key)?.setAwaited(isAwaited),
-    endFollowedRequest(key: RequestKey, hasResponse: boolean): void {
-      requests.get(key)?.end(hasResponse);
-      requests.delete(key);
-    },
+    /** See grpc_deadlines.ts. */
+    setUnary: (id: number, stream: number): void => http2TapOf(id)?.setUnary(stream),
+    keepsWaiting: (id: number, stream: number): boolean => http2TapOf(id)?.keepsWaiting(stream) === true,
     shutDown: (id: number): void => streams.get(id)?.shutDown(),
     close(id: number, how: 'close' | 'reset'): void {
       const stream = streams.get(id);

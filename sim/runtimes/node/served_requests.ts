@@ -10,7 +10,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { followGrpcServer } from './http2_requests.ts';
+import { followGrpcServer } from './grpc_deadlines.ts';
 import { type Callback, current, type NodeProcess, replace } from './process.ts';
 
 /** The requests of one process. A request is known by a key, and 0 stands for none. */

@@ -35,6 +35,8 @@ export interface TestResult {
   readonly name: string;
   readonly status: 'passed' | 'failed' | 'skipped' | 'unfinished';
   readonly failure: TestFailure | undefined;
+  readonly startNs: number;
+  readonly endNs: number;
   /** The features that are not simulated, and that the process tried to use while the test ran. */
   readonly unsupported: readonly string[];
   /** The trace events that lead up to a failure. */
@@ -48,6 +50,7 @@ interface RunningTest {
   /** Ends its operation. */
   readonly complete: PendingOperation['complete'] | undefined;
   readonly unsupported: Set<string>;
+  readonly startNs: number;
   isPaused: boolean;
 }
 
@@ -122,7 +125,7 @@ export class Execution {
     );
     const watch = (): void => {
       if (child.host.hasEnded) return;
-      if (isServing(machine.number)) this.progressNs = world.scheduler.nowNs;
+      if (machine.clock.isHeld || isServing(machine.number)) this.progressNs = world.scheduler.nowNs;
       const limitNs = world.hasHadFault ? (step.patienceNs?.() ?? hangNs) : hangNs;
       if (world.scheduler.nowNs - this.progressNs < limitNs) return world.after(nsPerSecond, watch);
       const waits = runner.describeHang?.(child.host);
@@ -156,7 +159,8 @@ export class Execution {
     const known = this.running.get(name);
     if (known?.isPaused !== true) this.host.log(`test ${JSON.stringify({ file, name })}`);
     const complete = known?.complete ?? (recordsTests ? this.client.observe(name) : undefined);
-    this.running.set(name, { complete, unsupported: known?.unsupported ?? new Set(), isPaused: false });
+    const { unsupported = new Set<string>(), startNs = this.host.world.scheduler.nowNs } = known ?? {};
+    this.running.set(name, { complete, unsupported, startNs, isPaused: false });
     this.noteProgress();
   }
 
@@ -174,14 +178,15 @@ export class Execution {
     const { world, machine } = this.host;
     if (outcome === 'skipped' && this.step.finished?.includes(name) === true) return;
     const [status, failure] = typeof outcome === 'string' ? [outcome] : ['failed' as const, outcome];
-    const { complete, unsupported = this.unsupported } = this.running.get(name) ?? {};
+    const { complete, unsupported = this.unsupported, startNs = this.startNs } = this.running.get(name) ?? {};
     complete?.({ status: 'ok', response: failure === undefined ? status : { error: failure.lines[0] } });
     this.running.delete(name);
     if (skipReason !== '') this.skipReasons.push(skipReason);
     this.isCutShort ||= failure?.endsProcess === true;
     this.noteProgress();
     const evidence = failure === undefined ? [] : lastResponsesOf(world, machine.number);
-    const result = { name, status, failure, unsupported: [...unsupported], evidence };
+    const endNs = world.scheduler.nowNs;
+    const result = { name, status, failure, startNs, endNs, unsupported: [...unsupported], evidence };
     this.results.push(result);
     world.after(0, () => this.step.onResult(result, this));
   }

@@ -20,6 +20,11 @@ const testsRecover: Property = {
   scope: 'workload',
   guarantee: "When all faults have ended, the project's tests pass again (liveness).",
 };
+const dataKept: Property = {
+  id: 'tests/no-lost-data',
+  scope: 'workload',
+  guarantee: 'What a test has written before a fault, it can read after the recovery.',
+};
 const testsRun: Property = {
   id: 'tests/usable',
   scope: 'workload',
@@ -44,7 +49,8 @@ export class TestReport {
   constructor(context: WorkloadContext) {
     this.context = context;
     context.world.declare(testsPass);
-    if (context.settings.injectsFaults) context.world.declare(testsRecover);
+    if (context.settings.injectsFaults)
+      for (const each of [testsRecover, dataKept]) context.world.declare(each);
   }
 
   /** The number of different tests so far. */
@@ -142,6 +148,62 @@ export class TestReport {
     });
   }
 
+  /** Reports a test that still fails if `read` waits for the recovery. Returns false if that is excused. */
+  addLostData({ step: { file } }: Execution, result: TestResult, read: string): boolean {
+    const { world } = this.context;
+    const message = msg(
+      'tests/lost-data',
+      '{test} does not find its data, even after the recovery: {text}',
+      fieldsOf(file, result),
+    );
+    const { details = [], ...context } = contextOf(file, result);
+    const experiment = msg(
+      'tests/lost-experiment',
+      'It fails like this in a replay in which {read} waits until the recovery, although each request is served. It passes if its writes wait too.',
+      { read },
+    );
+    const advice = msg(
+      'tests/may-forget',
+      'If the service may forget this data, as a cache may, add {line}',
+      {
+        line: exclusionOf(result.name, dataKept),
+      },
+    );
+    this.isReporting = true;
+    world.report(dataKept, message, { ...context, details: [...details, experiment, hintDetail(advice)] });
+    this.isReporting = false;
+    return world.isNew(createViolation(dataKept, message, 0, context));
+  }
+
+  /** Notes a test that has failed on a response, and passes if its client waits for the recovery. */
+  addStaleAnswer(execution: Execution, result: TestResult): void {
+    const message = msg(
+      'tests/stale-answer',
+      '{test} got a stale answer during the faults. It passes if it reads after the recovery',
+      { test: describeTest(execution.step.file, result.name) },
+    );
+    this.warnAt(result, message);
+  }
+
+  /** Notes a test that has failed on a response, if the replays show neither lost data nor a stale answer. */
+  addUnexplainedAnswer(execution: Execution, result: TestResult): void {
+    const message = msg(
+      'tests/unexplained-answer',
+      "{test} got a wrong answer during the faults. That may be lost data, expired data or another test's data. If the tests share none, pass `sideBySide: true`",
+      { test: describeTest(execution.step.file, result.name) },
+    );
+    this.warnAt(result, message, { kind: 'unchecked' });
+  }
+
+  private warnAt(
+    { failure }: TestResult,
+    message: StructuredMessage,
+    options: { kind?: 'unchecked' } = {},
+  ): void {
+    const location = failure?.location;
+    this.context.world.warn(message, { ...options, ...(location && { location }) });
+  }
+
   /** Notes the tests that skip themselves, and makes the run inconclusive if it has tested nothing. */
   conclude(executions: readonly Execution[]): void {
     const { world, settings } = this.context;
@@ -182,8 +244,8 @@ const failedMessage = (file: string, result: TestResult): StructuredMessage =>
   msg('tests/failed', '{test} failed: {text}', fieldsOf(file, result));
 
 /** Returns the line of a scenario that excludes a test. */
-function exclusionOf(test: string): string {
-  return `knownFailures: ${literal([{ id: testsPass.id, cause: { test }, reason: 'WHY' }])}`;
+function exclusionOf(test: string, { id } = testsPass): string {
+  return `knownFailures: ${literal([{ id, cause: { test }, reason: 'WHY' }])}`;
 }
 
 function contextOf(file: string, { name, failure, unsupported, evidence }: TestResult): ViolationContext {

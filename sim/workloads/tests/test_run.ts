@@ -3,7 +3,7 @@
  * every file, and rounds follow each other until the workload ends:
  *
  *     rounds     |--|--|--|--|--|--|--|--|--|--|--|--|--|
- *     a failure  violates rule 1 |  is only counted  | restarts the file's goal of rule 3
+ *     a failure  violates rule 1 |  see lost_data.ts | restarts the file's goal of rule 3
  *                           first fault           healed
  *
  * A wrong answer that lasts would take hundreds of rounds to reach the deadline, so the pauses then grow.
@@ -135,10 +135,12 @@ export class TestRun {
     if (failure === undefined) state.passed ??= first;
     if (state.passed?.traffic.services.size === 0) this.repeated.delete(state);
     if (first.startNs < world.healedNs) return;
-    const isWrongAnswer = executions.every(({ traffic }) => traffic.served === traffic.requests);
+    const isWrongAnswer = executions.every(({ traffic }) =>
+      traffic.sent.every(({ outcome }) => outcome !== 'unserved'),
+    );
     const isSame = failure !== undefined && placeOf(failure.result) === placeOf(state.lastFailure?.result);
     state.wrongSinceNs =
-      isSame && isWrongAnswer && first.traffic.requests > 0
+      isSame && isWrongAnswer && first.traffic.sent.length > 0
         ? (state.wrongSinceNs ?? first.startNs)
         : undefined;
     if (failure === undefined) state.passesInRow++;
@@ -167,7 +169,7 @@ export class TestRun {
     const sharedPauseMs = Math.ceil(settings.durationMs / roundsMin / this.report.testCount);
     return {
       ...this.commonStep(file),
-      recordsTests: passed?.traffic.requests === 0,
+      recordsTests: passed?.traffic.sent.length === 0,
       pauseMs: Math.min(round === 0 ? firstTestPauseMs : testPauseMsMax, sharedPauseMs),
       delayMs:
         round === 0 ? 1 : Math.ceil(Math.max(roundPauseMs / this.repeated.size, this.backoffMs(state))),

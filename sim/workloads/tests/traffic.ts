@@ -6,14 +6,26 @@ import { tcpOf } from '../../run/world/tcp_bridge.ts';
 import { dispositionOf, isServed } from '../../trace/summary/served.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 
+/** An HTTP or gRPC request of a test. */
+export interface TestRequest {
+  /** Its method and URL, as in `GET api/orders`. */
+  readonly description: string;
+  readonly isRead: boolean;
+  readonly startNs: number;
+  /** It is `unserved` until it has ended. */
+  outcome: 'succeeded' | 'rejected' | 'unserved';
+  /** Whether the run had had a fault when it ended. */
+  followsFault: boolean;
+}
+
 /** Records the requests as the client's operations. */
 export class Traffic implements CallObserver {
   /** The names of the services that it has connected to. */
   readonly services = new Set<string>();
-  /** The number of its HTTP and gRPC requests. */
-  requests = 0;
-  /** The number of those that were served. */
-  served = 0;
+  /** Its requests, oldest first. */
+  readonly sent: TestRequest[] = [];
+  /** The number of its statements and commands to a database that have had no response. */
+  private unansweredCalls = 0;
   private readonly host: ProcessHost;
   private readonly client: ProgramClient;
 
@@ -22,23 +34,43 @@ export class Traffic implements CallObserver {
     this.client = client;
   }
 
+  /** Whether it has sent a write that may still take effect. */
+  get hasWriteInDoubt(): boolean {
+    return (
+      this.unansweredCalls > 0 || this.sent.some(({ isRead, outcome }) => !isRead && outcome === 'unserved')
+    );
+  }
+
   onConnect({ machine }: SocketAddress): void {
     const service = this.host.world.lanes[machine]?.group;
     if (service !== undefined) this.services.add(service);
   }
 
-  onCall(description: string, facts: CallFacts): ((end: CallEnd) => void) | undefined {
+  onCall(description: string, facts: CallFacts): (end: CallEnd) => void {
+    const { world } = this.host;
     // Of all calls, only requests have this fact. The others are a database's statements and commands.
-    if (facts.description === undefined) return undefined;
+    if (facts.description === undefined) {
+      this.unansweredCalls++;
+      return ({ status }) => void (status === 'unknown' || this.unansweredCalls--);
+    }
     const [method = '', target] = description.split(' ');
     const input = facts.grpcPath === undefined ? { method, url: `http://${target}` } : description;
     const complete = this.client.observe(input);
-    this.requests++;
+    const request: TestRequest = {
+      description,
+      isRead: facts.grpcPath === undefined && ['GET', 'HEAD', 'QUERY'].includes(method),
+      startNs: world.scheduler.nowNs,
+      outcome: 'unserved',
+      followsFault: true,
+    };
+    this.sent.push(request);
     return ({ status, text, httpStatus, isRejection }) => {
       const isAnswer = status === 'ok' || isRejection;
-      if (httpStatus === undefined ? isAnswer : isServed(dispositionOf(null, httpStatus))) this.served++;
+      if (httpStatus === undefined ? isAnswer : isServed(dispositionOf(null, httpStatus)))
+        request.outcome = isRejection ? 'rejected' : 'succeeded';
       if (httpStatus !== undefined) complete({ status: 'ok', response: { status: httpStatus } });
       else complete(isAnswer ? { status: 'ok', response: text } : { status: 'unknown' }, text);
+      request.followsFault = world.hasHadFault;
     };
   }
 }

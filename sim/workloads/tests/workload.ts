@@ -5,10 +5,12 @@ import { checkInput } from '../../base/input.ts';
 import type { Machines } from '../../run/scenario/scenario.ts';
 import type { TestSuite } from '../../run/workload/test_runner.ts';
 import type { WorkloadProgram } from '../../run/workload/workload_program.ts';
+import type { World } from '../../run/world/world.ts';
 import { goSuite, isGoPattern } from '../../runtimes/go/test_suite.ts';
 import { recordIn } from '../../host/inputs.ts';
 import { HostPaths } from '../../host/host_paths.ts';
 import { Executor } from './executor.ts';
+import { LostDataCheck } from './lost_data.ts';
 import { nodeSuite, type NodeTestOptions } from './node_suite.ts';
 import { describeRunning, TestReport } from './test_report.ts';
 import { TestRun } from './test_run.ts';
@@ -52,7 +54,9 @@ const noMachines: Machines = { tests: { kind: 'tests', members: 0, recoveryMs: 0
  * A workload that runs unchanged tests of vitest, Jest, node:test or Go, again and again. It checks that:
  *
  * - `tests/pass`: every test passes until the first fault.
- * - `tests/pass-again`: every test passes again after the faults. A failure in between is only counted.
+ * - `tests/no-lost-data`: a test whose read fails during the faults passes if that read waits for the
+ *   recovery. List this id in `knownFailures` if the service may forget.
+ * - `tests/pass-again`: every test passes again after the faults.
  *
  * With `nemesis: { faults: [] }`, each seed runs the tests once, which finds flaky tests. `localhost` reaches
  * the machine that listens on the port.
@@ -91,6 +95,8 @@ export function goPackageTests({ pattern, goArgs }: GoAddress): WorkloadProgram 
   return workloadOf(suite, { goArgs }, { sharesCpu: true });
 }
 
+const executors = new WeakMap<World, Executor>();
+
 function workloadOf(suite: TestSuite, options: TestsOptions, { sharesCpu = false } = {}): WorkloadProgram {
   return {
     runtime: 'tests',
@@ -102,6 +108,7 @@ function workloadOf(suite: TestSuite, options: TestsOptions, { sharesCpu = false
       const report = new TestReport(context);
       const run = new TestRun(context, suite.files, report, options.sideBySide ?? false);
       const executor = new Executor(context, suite, run.plan(sharesCpu));
+      executors.set(context.world, executor);
       // A test's own failure is reported when the next test may already run.
       context.world.describeWorkload = (origin) =>
         report.isReporting ? [] : describeRunning(executor.executions, origin);
@@ -118,6 +125,16 @@ function workloadOf(suite: TestSuite, options: TestsOptions, { sharesCpu = false
         report() {
           executor.report();
           report.conclude(executor.executions);
+        },
+        experiment(replay) {
+          if (!context.world.hasHadFault || report.isDecided) return;
+          const check = new LostDataCheck(
+            context,
+            report,
+            replay,
+            ({ world }) => executors.get(world) as Executor,
+          );
+          check.decide(options.sideBySide !== true);
         },
         activity: () => ({ tests: report.activity(executor.executions) }),
         testWork: () => executor.work(),

@@ -6,8 +6,6 @@ import thread from 'node:process';
 import { promiseHooks } from 'node:v8';
 import { workerData } from 'node:worker_threads';
 import { installCalls } from '../calls.ts';
-import { installAbandonedRequests } from '../abandoned_requests.ts';
-import { installHttp2Requests } from '../http2_requests.ts';
 import { installServedRequests } from '../served_requests.ts';
 import { awaitDebugger, detachDebugger } from '../debugger.ts';
 import { installDeterministicApis } from '../determinism/apis.ts';
@@ -238,8 +236,6 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installProcessObject();
   installCalls();
   installServedRequests();
-  installAbandonedRequests();
-  installHttp2Requests();
   installOperationCalls();
   installChildProcesses();
   installWorkerThreads();

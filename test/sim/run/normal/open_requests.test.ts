@@ -104,46 +104,57 @@ describe.each(Object.entries(workloads))('under %s', { tags: 'slow' }, (_, creat
   ])('%s passes', (_name, third) => expect(violationsOf(third, { workload: create() })).toEqual([]));
 });
 
-describe('after its client has left, a Node handler', { tags: 'slow' }, () => {
+describe("after its client's timeout, a Node handler", { tags: 'slow' }, () => {
   it.each([
     ['tests for the client', 'setTimeout(() => response.socket?.writable && response.end(), 3000)'],
-    ['tests whether the request was aborted', 'setTimeout(() => request.aborted || response.end(), 3000)'],
-    ['listens to the response', "response.on('close', () => {})"],
-    ['listens to the request', "request.on('close', () => {})"],
-    ['listens to the socket', "request.socket.on('close', () => {})"],
-    ['listens besides a logger', "response.on('close', () => response.statusCode).on('close', () => {})"],
-    ['writes once more', "response.on('close', () => setTimeout(() => response.write(' '), 100))"],
-    ['stops writing', "setInterval(() => response.destroyed || response.write(' '), 300)"],
-    ['pipes', "new (require('stream').PassThrough)().pipe(response)"],
-    ['pipes later', "setTimeout(() => require('stream').Readable.from(['a', 'b']).pipe(response), 3000)"],
-    ["has Node's timeout", 'response.setTimeout(5000)'],
     [
-      'has its own timeout',
-      `const timer = setTimeout(() => response.end(), 5000), clear = () => clearTimeout(timer);
-      response.on('finish', clear).on('close', clear)`,
+      'cancels its work',
+      "const timer = setTimeout(() => response.end(), 5000); response.on('close', () => clearTimeout(timer))",
     ],
+    ['pipes later', "setTimeout(() => require('stream').Readable.from(['a', 'b']).pipe(response), 3000)"],
+    ['sends a large body late', 'setTimeout(() => response.end(Buffer.alloc(3e6)), 3000)'],
+    ["has Node's timeout", 'response.setTimeout(5000)'],
     ['destroys the socket', 'setTimeout(() => request.socket.destroy(), 3000)'],
     ['exits', 'setTimeout(() => process.exit(0), 1500)'],
   ])('does not hang if it %s', (_, third) => expect(hangsOf(violationsOf(third))).toEqual([]));
 
   it.each([
-    ['has read the body', "request.on('end', () => {}).on('error', () => {}).resume()", hang],
-    [
-      'only has a logger',
-      "const log = () => console.log(request.aborted); response.on('finish', log).on('close', log)",
-      hang,
-    ],
-    ['only logs the status', "response.once('close', () => console.log(response.statusCode))", hang],
-    ['is compressed', "response.flush = () => {}; response.on('close', function onResponseClose() {})", hang],
-    ['gets a logger late', "setTimeout(() => response.on('close', () => {}), 3000)", hang],
-    ["reads its client's address", 'setTimeout(() => request.socket.remoteAddress, 3000)', hang],
-    [
-      'sends a heartbeat until its end',
-      "setInterval(() => response.writableEnded || response.write(' '), 300)",
-      unfinished,
-    ],
-    ['only sends a heartbeat', "setInterval(() => response.write(' '), 300)", unfinished],
+    ['listens to the response', "response.on('close', () => {})", hang],
+    ['ends only when its client leaves', "request.socket.on('close', () => response.end())", hang],
+    ['pipes a stream that has stalled', "new (require('stream').PassThrough)().pipe(response)", hang],
+    ['sends a heartbeat', "setInterval(() => response.destroyed || response.write(' '), 300)", unfinished],
   ])('hangs if it %s', (_, third, expected) => expect(violationsOf(third)).toMatchObject(expected));
+});
+
+describe('a client that leaves without faults too', { tags: 'slow' }, () => {
+  const violationsWith = (onReport: string, fields: Scenario = {}) => {
+    const api = `let count = 0;
+      require('http').createServer(({ url }, response) => {
+        if (url === '/' || ++count % 2 === 0) return response.end();
+        ${onReport}
+      }).listen(80);`;
+    const scenario = scenarioOf({ 'api.cjs': api }, (node) => ({
+      machines: { api: node('api.cjs', { ready: { port: 80 } }) },
+      clients: 1,
+      durationMs: 2000,
+      *workload(client: Client) {
+        for (;;) yield* client.fetch('http://api/report', { timeoutMs: 300 });
+      },
+      nemesis: { faults: [] },
+      ...fields,
+    }));
+    return runScenario({ scenario, seed: '1' }).info.verdict.violations;
+  };
+
+  it('is seen to leave, so that its work is cancelled', () => {
+    const cancels = `const timer = setTimeout(() => response.end(), 5000);
+      response.on('close', () => (clearTimeout(timer), console.log('cancelled')));`;
+    expect(violationsWith(cancels, { check: ({ logs }) => logs('cancelled').length >= 6 })).toEqual([]);
+  });
+
+  it('hides no hang', () => {
+    expect(violationsWith("response.on('close', () => {})")).toMatchObject([{ id: 'http/no-hang' }]);
+  });
 });
 
 describe('on a connection that a fault has ended', { tags: 'slow' }, () => {
@@ -164,7 +175,9 @@ describe('on a connection that a fault has ended', { tags: 'slow' }, () => {
         expect(violationsOf(third, fields())).toEqual([]);
       });
 
-      it('a hang is still one', () => expect(violationsOf('', fields())).toMatchObject(hang));
+      it('a hang is still one, unless the server sees the end of the connection', () => {
+        expect(violationsOf('', fields())).toMatchObject(fault === 'resetConnections' ? [] : hang);
+      });
     },
   );
 });
@@ -256,7 +269,7 @@ it.runIf(hasGo).each([
   ['hangs', hang],
   ['stops in its body', unfinished],
   ['is slow', []],
-  ['is cancelled', []],
+  ['is cancelled', hang],
 ])('a Go handler that %s, whose client leaves', { tags: 'long' }, (THIRD, expected) => {
   const api = go(fileURLToPath(new URL('testdata/server', import.meta.url)), {
     env: { THIRD },

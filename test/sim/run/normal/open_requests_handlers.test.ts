@@ -48,10 +48,9 @@ describe('over HTTP/2, whose client has a timeout', { tags: 'slow' }, () => {
 
   it.each([
     ['does nothing', '', hang],
-    ['has a logger', "const log = () => request.aborted; response.on('finish', log).on('close', log)", hang],
     ['sends a heartbeat', "setInterval(() => response.write(' '), 100)", hang],
     ['is slow', 'setTimeout(() => response.end(), 3000)', []],
-    ['listens for the departure', "response.on('close', () => {})", []],
+    ['listens for the departure', "response.on('close', () => {})", hang],
     ['tests for the client', 'setTimeout(() => request.aborted || response.end(), 3000)', []],
     ['destroys the response', 'response.destroy()', []],
     ['streams events', "response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':')", []],
@@ -63,7 +62,7 @@ describe('over HTTP/2, whose client has a timeout', { tags: 'slow' }, () => {
   it.each([
     ['does nothing', '', hang],
     ['is slow', 'setTimeout(() => stream.destroyed || respond(), 3000)', []],
-    ['listens for the departure', "stream.on('close', () => {})", []],
+    ['listens for the departure', "stream.on('close', () => {})", hang],
     ['closes the stream', 'stream.close(7)', []],
   ])('a handler of streams that %s', (_, hit, expected) => {
     const server = `.on('stream', (stream) => { const respond = () => stream.respond({}, { endStream: true });
@@ -76,7 +75,7 @@ it.each([
   ['does nothing', '', [{ ...hang[0], fields: { request: 'POST /Shop/Get' } }]],
   ['is slow', "setTimeout(() => respond(null, 'a'), 3000)", []],
   ['throws', "throw new Error('no')", []],
-  ['listens for the cancellation', "call.on('cancelled', () => {})", []],
+  ['listens for the cancellation', "call.on('cancelled', () => {})", hang],
   ['tests for the cancellation', "setTimeout(() => call.cancelled || respond(null, 'a'), 3000)", []],
 ])('a unary gRPC handler that %s, whose client has a deadline', { tags: 'slow' }, (_, hit, expected) => {
   const grpc = `const grpc = require(${JSON.stringify(join(root, 'node_modules/@grpc/grpc-js'))});`;
@@ -125,20 +124,14 @@ describe('a gRPC stream', { tags: 'slow' }, () => {
   it.each([
     ['does nothing', '', listHangs],
     ['sends only a part', "call.write('a')", listHangs],
+    ['listens for the cancellation', "call.on('cancelled', () => {})", listHangs],
+    ['tests for the cancellation', 'setTimeout(() => call.cancelled || call.end(), 3000)', []],
     ['is slow', "setTimeout(() => { call.write('a'); call.end(); }, 3000)", []],
     ['fails', "call.emit('error', { code: 14 })", []],
     ['throws', "throw new Error('no')", []],
   ])('whose handler %s', (_, hit, expected) => {
     expect(run(hit, '{}')).toMatchObject(expected);
     expect(run(hit, '{ deadline: Date.now() + 200 }')).toMatchObject(expected);
-  });
-
-  it.each([
-    "call.on('cancelled', () => {})",
-    'setTimeout(() => call.cancelled || call.end(), 3000)',
-    "new (require('stream').PassThrough)().pipe(call)",
-  ])('ends if its handler notices the deadline: %s', (hit) => {
-    expect(run(hit, '{ deadline: Date.now() + 200 }')).toEqual([]);
   });
 
   it('must end if it takes long without faults, but ends', () => {

@@ -1,0 +1,155 @@
+/**
+ * Decides why a test's read failed under faults: the data is lost, or the response was only stale. Replays of
+ * the run answer that. In each, the faults end where the test had failed, and its client waits:
+ *
+ *     the run       write   FAULT   read, which fails
+ *     experiment    write   FAULT   wait until the recovery's deadline   read
+ *     control               FAULT   wait until the recovery's deadline   write   read
+ *     placebo               FAULT   wait until the recovery's deadline   write   wait as long   read
+ *
+ * The data is lost if the experiment fails although its requests are served, and the other two pass. The
+ * control rules out what an interrupted test has left behind, and the placebo rules out data that expires.
+ *
+ * A test that reads several times waits before the first read that a fault could reach, because a later
+ * assertion may rest on that response.
+ */
+import { nsPerMs } from '../../../core/limits.ts';
+import type { Replay, ReplayedRun } from '../../run/workload/workload_program.ts';
+import { holdClient } from './client_hold.ts';
+import { type Execution, outsideTests, type TestResult } from './execution.ts';
+import type { Executor } from './executor.ts';
+import type { TestReport } from './test_report.ts';
+import type { TestRequest } from './traffic.ts';
+
+/** The most experiments of one run. Only one is about a read that was not served. */
+const experimentsMax = 3;
+
+/** One test in one execution, with the execution's requests until the test ended. */
+interface Attempt {
+  readonly execution: Execution;
+  readonly result: TestResult;
+  readonly requests: readonly TestRequest[];
+}
+
+/** A failed test, and the read before which its client is to wait. */
+interface Suspect extends Attempt {
+  readonly read: TestRequest;
+}
+
+/** A wait of the client: from `atNs` on, for `forNs` (default: until the recovery's deadline). */
+interface Wait {
+  readonly atNs: number;
+  readonly forNs?: number;
+}
+
+const isServed = ({ outcome }: TestRequest): boolean => outcome !== 'unserved';
+const isAnswered = ({ requests }: Attempt): boolean => requests.every(isServed);
+
+function attemptOf(execution: Execution, result: TestResult): Attempt {
+  const requests = execution.traffic.sent.filter(({ startNs }) => startNs <= result.endNs);
+  return { execution, result, requests };
+}
+
+/** The experiments on one run that has ended. */
+export class LostDataCheck {
+  private readonly executions: readonly Execution[];
+  private readonly report: TestReport;
+  private readonly replay: Replay;
+  private readonly executorOf: (run: ReplayedRun) => Executor;
+
+  constructor(run: ReplayedRun, report: TestReport, replay: Replay, executorOf: LostDataCheck['executorOf']) {
+    this.executions = executorOf(run).executions;
+    this.report = report;
+    this.replay = replay;
+    this.executorOf = executorOf;
+  }
+
+  /** Reports the results. `sharesData` is false if the user has declared that the tests share none. */
+  decide(sharesData: boolean): void {
+    const { report, executions } = this;
+    const suspects = executions.flatMap((execution) => this.findSuspect(execution) ?? []);
+    // Such a write may take effect during the wait, and change what the test reads.
+    const inDoubt = sharesData ? executions.findIndex(({ traffic }) => traffic.hasWriteInDoubt) : -1;
+    const isIsolated = ({ execution }: Suspect): boolean =>
+      inDoubt < 0 || executions.indexOf(execution) <= inDoubt;
+    const { answered = [], cutOff = [] } = Object.groupBy(suspects, (each) =>
+      isAnswered(each) ? 'answered' : 'cutOff',
+    );
+    // The clients that run a file side by side mostly fail for one reason.
+    const rounds = Map.groupBy(answered, ({ execution }) => execution.startNs);
+    const firsts = Array.from(rounds.values(), ([first]) => first as Suspect);
+    for (const suspect of [...firsts, ...cutOff.slice(0, 1)].slice(0, experimentsMax)) {
+      const { execution, result, read } = suspect;
+      const waited = this.repeat(suspect, [{ atNs: read.startNs }]);
+      if (waited?.result.status === 'passed') {
+        if (isAnswered(suspect)) report.addStaleAnswer(execution, result);
+      } else if (waited !== undefined && isIsolated(suspect) && this.isLost(suspect, waited)) {
+        const failure = { ...waited.result, evidence: result.evidence };
+        if (report.addLostData(execution, failure, read.description)) return;
+      } else if (isAnswered(suspect)) report.addUnexplainedAnswer(execution, result);
+    }
+  }
+
+  /** Returns the first failure of an execution, if only a read can explain it. */
+  private findSuspect(execution: Execution): Suspect | undefined {
+    const result = execution.failures.find((each) => !this.report.isKnown(execution, each));
+    if (result === undefined || result.name === outsideTests) return undefined;
+    const attempt = attemptOf(execution, result);
+    const { requests } = attempt;
+    const at = requests.findIndex(
+      ({ isRead, startNs, followsFault }) => isRead && followsFault && startNs >= result.startNs,
+    );
+    const [read, unserved] = [requests[at], requests.findIndex((each) => !isServed(each))];
+    if (read === undefined) return undefined;
+    const isCutOff =
+      unserved >= at &&
+      requests.slice(at, unserved + 1).every(({ isRead }) => isRead) &&
+      requests.slice(0, at).some(({ isRead, outcome }) => !isRead && outcome === 'succeeded');
+    return unserved < 0 || isCutOff ? { ...attempt, read } : undefined;
+  }
+
+  /** Whether the test has failed after its wait, and only because of what the faults did before. */
+  private isLost(suspect: Suspect, waited: Attempt): boolean {
+    if (waited.result.failure === undefined || !isAnswered(waited)) return false;
+    const at = suspect.requests.indexOf(suspect.read);
+    const start = { atNs: suspect.execution.startNs };
+    const control = this.repeat(suspect, [start]);
+    const [controlRead, waitedRead] = [control?.requests[at], waited.requests[at]];
+    if (control?.result.status !== 'passed' || !controlRead || !waitedRead) return false;
+    // A test need not check its writes, and a service may reject one because of a fault.
+    const rejectionsOf = ({ requests }: Attempt): number =>
+      requests.filter(({ isRead, outcome }) => !isRead && outcome === 'rejected').length;
+    if (rejectionsOf(suspect) > rejectionsOf(control)) return false;
+    const again = { atNs: controlRead.startNs, forNs: waitedRead.startNs - suspect.read.startNs };
+    return this.repeat(suspect, [start, again])?.result.status === 'passed';
+  }
+
+  /** Replays the run with these waits. Returns undefined if the test then has no result. */
+  private repeat({ execution, result }: Suspect, waits: readonly Wait[]): Attempt | undefined {
+    const index = this.executions.indexOf(execution);
+    const client = execution.host.machine.number;
+    let attempt: Attempt | undefined;
+    this.replay((run) => {
+      const { world, recovery } = run;
+      const { executions } = this.executorOf(run);
+      for (const { atNs, forNs } of waits) {
+        const endNs = (): number =>
+          forNs === undefined ? world.healedNs + recovery.deadlineMs * nsPerMs : atNs + forNs;
+        world.after(atNs, () => holdClient(world, client, () => world.scheduler.nowNs >= endNs()));
+      }
+      world.after(result.endNs, () => {
+        if (world.faultsEndNs <= result.endNs) return;
+        world.stopNemesis();
+        world.faultsEndNs = result.endNs;
+      });
+      world.observe(() => {
+        const repeated = executions[index];
+        const own = repeated?.results.find(({ name }) => name === result.name);
+        if (repeated?.startNs !== execution.startNs || own === undefined) return;
+        attempt = attemptOf(repeated, own);
+        world.stop();
+      });
+    });
+    return attempt;
+  }
+}
