@@ -295,7 +295,7 @@ const groups = [
   // A run checks its history too, but reads no file.
   {
     name: 'history_file',
-    test: /\/sim\/(?:files\/history_file|checkers\/(?:history\/(?:jepsen_(?:log|maps)|value_scanner|consistent_calls)|linearizability\/key_columns))\.ts/,
+    test: /\/sim\/(?:files\/history_file|checkers\/(?:history\/(?:jepsen_(?:log|maps)|value_scanner|responses|initial_values)|linearizability\/(?:key_columns|assumptions)))\.ts/,
     priority: 1.7,
     includeDependenciesRecursively: false,
   },

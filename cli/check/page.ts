@@ -7,7 +7,16 @@ import { escapeHtml } from '../../sim/report/format.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { writeOutput } from '../shared/flags.ts';
 import { historyTimeline } from '../shared/history_timeline.ts';
-import { type CheckedFile, type CheckedHistory, describeModel, type InvalidFile } from './checked_file.ts';
+import {
+  type CheckedFile,
+  type CheckedHistory,
+  describeAssumptions,
+  describeLike,
+  describeModel,
+  describeTotal,
+  distinctViolations,
+  type InvalidFile,
+} from './checked_file.ts';
 
 /**
  * Writes a history's timeline next to the HTML summary (`verdicts.html` gets `verdicts.1.html`), and returns
@@ -25,6 +34,10 @@ export function writeTimeline(
   const path = page.replace(/(?:\.html)?$/, `.${number}.html`);
   writeOutput('--html', path, html);
   return basename(path);
+}
+
+function paragraphs(sentences: readonly string[]): string {
+  return sentences.map((each) => `<p>${escapeHtml(each)}</p>`).join('');
 }
 
 /** Writes a self-contained HTML page: a table of verdicts, followed by each file's checks and violations. */
@@ -46,12 +59,13 @@ export function writePage(
       ({ id, guarantee, status, detail }) =>
         `<tr class="${status}"><td>${escapeHtml(id)}</td><td>${status}</td><td>${escapeHtml(guarantee)} <small>${escapeHtml(detail.message)}</small></td></tr>`,
     );
-    const violations = result.violations.map(
-      ({ id, message, details: lines, picture }) =>
-        `<h3>${escapeHtml(id)}</h3><p>${escapeHtml(message)}</p>${picture === undefined ? '' : pictureSvg(picture)}<pre>${escapeHtml(lines.map((line) => line.message).join('\n'))}</pre>`,
-    );
+    const violations = distinctViolations(result).map((violation) => {
+      const { id, message, details: lines, picture } = violation;
+      return `<h3>${escapeHtml(id)}</h3>${paragraphs([message, ...describeLike(violation)])}${picture === undefined ? '' : pictureSvg(picture)}<pre>${escapeHtml(lines.map((line) => line.message).join('\n'))}</pre>`;
+    });
+    const summary = paragraphs([...describeTotal(result), ...describeAssumptions(result)]);
     const link = timeline === null ? '' : `<p><a href="${encodeURI(timeline)}">Timeline</a></p>`;
-    return `<section><h2>${escapeHtml(file)}</h2>${link}<table>${checks.join('\n')}</table>${violations.join('\n')}</section>`;
+    return `<section><h2>${escapeHtml(file)}</h2>${summary}${link}<table>${checks.join('\n')}</table>${violations.join('\n')}</section>`;
   });
   const html = `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>detcd check</title>

@@ -27,7 +27,11 @@ import { findMemoryShortage, mebibyte } from '../../sim/world/host_memory.ts';
 import {
   type CheckedFile,
   type CheckedHistory,
+  describeAssumptions,
+  describeLike,
   describeModel,
+  describeTotal,
+  distinctViolations,
   type InvalidFile,
 } from '../check/checked_file.ts';
 import type * as Determinism from './check_determinism.ts';
@@ -166,13 +170,12 @@ function checkFiles(files: readonly string[], flags: CheckFlags, parts: Simulato
 }
 
 function printFile({ file, result }: CheckedHistory, explain: boolean, style: Style): void {
-  const { verdict, operations, form, checks, violations } = result;
+  const { verdict, operations, form, checks } = result;
   const contents = `${plural(operations, 'operation')}, ${form}, ${describeModel(result)}`;
   print(`${formatVerdict(verdict, file, style)}  ${style(contents, 'dim')}`);
-  if (result.otherModels.length > 0)
-    print(
-      wrapped(`To check another model, pass --model with one of: ${result.otherModels.join(', ')}.`, '  '),
-    );
+  const printIndented = (lines: readonly string[]): void =>
+    lines.forEach((line) => print(wrapped(line, '  ')));
+  printIndented(describeTotal(result));
   // The verdict does not include the strongest isolation level that holds, so print that too.
   for (const { id, status, detail } of checks)
     if (id === 'history/isolation' && status === 'passed') print(wrapped(detail.message, '  '));
@@ -180,20 +183,17 @@ function printFile({ file, result }: CheckedHistory, explain: boolean, style: St
     for (const { id, status, detail } of checks)
       if (status === 'unknown') print(wrapped(`${id}: ${detail.message}`, '  '));
   }
-  if (!explain) {
-    const [only] = violations;
-    for (const line of only === undefined ? [] : [headlineOf(only, builtInProfiles) ?? [], only].flat())
-      print(wrapped(line.message, '  '));
-    return;
-  }
-  for (const violation of violations) {
+  for (const violation of distinctViolations(result).slice(0, explain ? undefined : 1)) {
     const { id, message, details } = violation;
     const headline = headlineOf(violation, builtInProfiles);
-    if (headline !== undefined) print(style(wrapped(headline.message, '  '), 'bold'));
-    print(style(`  ${id}`, 'bold'));
+    const emphasized = (text: string): string => (explain ? style(text, 'bold') : text);
+    if (headline !== undefined) print(emphasized(wrapped(headline.message, '  ')));
+    if (explain) print(emphasized(`  ${id}`));
     print(wrapped(message, '  '));
-    for (const line of details) print(wrapped(line.message, '    '));
+    for (const line of explain ? details : []) print(wrapped(line.message, '    '));
+    printIndented(describeLike(violation));
   }
+  printIndented(describeAssumptions(result));
 }
 
 /**

@@ -6,7 +6,15 @@ import { checkEtcd } from '../services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory, EtcdOperation } from '../services/etcd/checkers/history/etcd_history.ts';
 import { identityOf, mapsIn, textOf } from '../checkers/history/edn.ts';
 import { countLooseOrders, type TieOrder } from '../checkers/history/event_order.ts';
-import { requireConsistentCalls } from '../checkers/history/consistent_calls.ts';
+import { readResponses } from '../checkers/history/responses.ts';
+import { startOfTransactions } from '../checkers/history/initial_values.ts';
+import {
+  type AssumingReport,
+  assumptionsOfModel,
+  checkFromEachStart,
+  checkJepsenRegisters,
+  strongerModels,
+} from '../checkers/linearizability/assumptions.ts';
 import { excerpt, HistoryFormatError, type OnProgress } from '../checkers/history/file_reading.ts';
 import { bytesOf, decodeUtf8, type HistorySource } from '../checkers/history/history_bytes.ts';
 import { isJepsenLog, readJepsenLog } from '../checkers/history/jepsen_log.ts';
@@ -14,26 +22,20 @@ import { readJepsenMaps } from '../checkers/history/jepsen_maps.ts';
 import { absent, ValueKind } from '../checkers/history/values.ts';
 import { orderKeys } from '../checkers/linearizability/key_columns.ts';
 import {
-  initialValuesOf,
   callsOf,
   formatCall,
   isolation,
   type JepsenHistory,
   jepsenModels,
   modelsOf,
-  setupWrites,
   jepsenRegister,
-  registersOf,
-  formatRegisterCall,
   textsOf,
   transactionsOf,
-  withInitialValues,
   withTiesOrdered,
 } from '../checkers/history/jepsen.ts';
 import { isJsonLines, parseJsonLines } from '../services/etcd/checkers/history/json_lines.ts';
 import type { ObjectOperation, Transaction } from '../checkers/history/operation.ts';
 import {
-  type CheckOptions,
   linearizabilityGuarantee,
   type LinearizabilityReport,
   undecided,
@@ -141,6 +143,16 @@ export interface HistoryCheckResult {
   readonly model: string;
   /** If the model was guessed from the operations, the other models that fit them. Otherwise empty. */
   readonly otherModels: readonly string[];
+  /**
+   * If a guessed model passed, the result of the stronger one that fits the operations, such as `fifo-queue`
+   * for `unordered-queue`. It does not change the verdict.
+   */
+  readonly stronger?: Pick<HistoryCheckResult, 'model' | 'verdict' | 'violations'>;
+  /**
+   * The assumptions that the verdict needed and the history does not state, such as the registers' initial
+   * value or the meaning of a response. Each is a clause.
+   */
+  readonly assumptions: readonly StructuredMessage[];
   /** `inconclusive` is not a pass: the search ran out of budget, or the history has too little to check. */
   readonly verdict: 'passed' | 'failed' | 'inconclusive';
   /**
@@ -151,7 +163,7 @@ export interface HistoryCheckResult {
   readonly operations: number;
   /** The result for each property that was checked. */
   readonly checks: readonly HistoryCheck[];
-  /** The violations found. Empty unless the verdict is `failed`. */
+  /** The violations found. Of many like ones, only some are listed. Empty unless the verdict is `failed`. */
   readonly violations: readonly HistoryViolation[];
   /** A linearization of each key, or of etcd's whole store under the key ''. Empty if none was found. */
   readonly order?: LinearizabilityReport['linearizations'];
@@ -165,6 +177,8 @@ export interface HistoryViolation extends StructuredMessage {
   readonly details: readonly StructuredMessage[];
   /** The machine-readable explanation. Its shape depends on the checker. */
   readonly data: unknown;
+  /** On the first violation of each kind: how many of that kind were found, including those not listed. */
+  readonly total?: number;
   /** The ids of the operations involved. The first is the one that cannot be linearized. */
   readonly operations?: readonly number[];
   /** A drawing of the dependency cycle between transactions. */
@@ -189,7 +203,11 @@ export class HistoryCheckError extends Error {
  * The result of checking a history against one model. Here the verdict `linearizable` means only that the
  * history satisfies the model, which may demand less than linearizability.
  */
-interface ModelResult extends Omit<HistoryCheckResult, 'verdict' | 'otherModels' | 'isLinearizable'> {
+interface ModelResult extends Omit<
+  HistoryCheckResult,
+  'verdict' | 'otherModels' | 'isLinearizable' | 'assumptions'
+> {
+  readonly assumptions?: HistoryCheckResult['assumptions'];
   readonly verdict: SearchVerdict;
 }
 
@@ -224,7 +242,51 @@ export function checkParsedHistory(
   const isGuessed = byColumns === null && 'jepsen' in recorded && options.model === undefined;
   const fitting = isGuessed ? modelsFor(recorded.jepsen) : [];
   const otherModels = fitting.filter((name) => name !== result.model);
-  return { ...result, otherModels, verdict, isLinearizable, checks, violations };
+  const { assumptions = [] } = result;
+  const checked = {
+    ...result,
+    otherModels,
+    assumptions,
+    verdict,
+    isLinearizable,
+    checks,
+    violations,
+  } as const;
+  const model = strongerModels.get(result.model);
+  if (verdict !== 'passed' || model === undefined || !otherModels.includes(model)) return checked;
+  // The user did not ask for this check, so it must stay short.
+  const stepsMax = Math.min(options.stepsMax, strongerStepsPerOperation * (result.operations + 1000));
+  return { ...checked, stronger: checkStronger(recorded, { ...options, model, stepsMax }) };
+}
+
+const strongerStepsPerOperation = 64;
+
+function checkStronger(
+  recorded: ParsedHistory,
+  options: HistoryCheckOptions & { readonly model: string },
+): NonNullable<HistoryCheckResult['stronger']> {
+  const { model } = options;
+  try {
+    const { verdict, violations } = checkParsedHistory(recorded, options);
+    return { model, verdict, violations };
+  } catch (error) {
+    // The stronger model may need data that the weaker one ignores, and that the history lacks.
+    if (!(error instanceof HistoryCheckError || error instanceof HistoryFormatError)) throw error;
+    return { model, verdict: 'inconclusive', violations: [] };
+  }
+}
+
+/** Gives the first violation of each kind its total. `totals` has those of a checker that lists only some. */
+function withTotals(
+  violations: readonly HistoryViolation[],
+  totals?: ReadonlyMap<string, number>,
+): HistoryViolation[] {
+  const kinds = Map.groupBy(violations, ({ id, messageId }) => `${id} ${messageId}`);
+  const counts = new Map(Array.from(kinds.values(), (like) => [like[0], like.length]));
+  return violations.map((each) => {
+    const count = counts.get(each);
+    return count === undefined ? each : { ...each, total: totals?.get(each.messageId) ?? count };
+  });
 }
 
 function hasResponse(recorded: ParsedHistory): boolean {
@@ -271,7 +333,7 @@ function checkColumns(
   const { table, lineAt } = jepsen;
   const found = options.keys === undefined ? orderKeys(table, options.stepsMax) : null;
   if (found === null || (options.model ?? found.model) !== found.model) return null;
-  const { model, isLeft, steps } = found;
+  const { model, isLeft, initial, steps } = found;
   const { values } = table.events;
   const isBare = model === 'texts' && found.ordered.every(({ key }) => values.kindOf(key) === ValueKind.text);
   const ordered = found.ordered.map(({ key, count, order }) => ({
@@ -283,9 +345,9 @@ function checkColumns(
   const rest = { table, operations, hasCalls: true, hasTime: true, lineAt };
   const time: TimeText = (ns) => lineOfLog(lineAt(ns));
   const budget = { ...options, stepsMax: options.stepsMax - steps, time, ordered };
-  const report =
-    model === 'texts' ? checkTextStore(textsOf(rest), budget) : checkJepsenRegisters(rest, budget);
-  return byKeys(form, model, table.count, report);
+  if (model === 'texts') return byKeys(form, model, table.count, checkTextStore(textsOf(rest), budget));
+  const report = checkJepsenRegisters(rest, budget, initial);
+  return report === null ? null : byKeys(form, model, table.count, report);
 }
 
 function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): ModelResult {
@@ -333,15 +395,29 @@ function checkJepsen(
   { hasTies = false } = {},
 ): ModelResult {
   const { form, jepsen } = recorded;
-  const levels = levelNames.map(modelOf);
   if (options.model !== undefined) requireModel(recorded, options.model, modelsFor(jepsen));
   const [own] = modelsOf(jepsen);
   const strictest = jepsen.hasTime ? 'strict-serializable' : 'strong-session-serializable';
   const model = options.model ?? (own === isolation ? strictest : (own as string));
-  requireConsistentCalls(jepsen, model);
+  const { history, assumptions } = readResponses(jepsen, model);
+  const result = checkAsModel(form, history, model, { ...options, hasTies });
+  return {
+    ...result,
+    assumptions: [...assumptionsOfModel(model, history), ...(result.assumptions ?? []), ...assumptions],
+  };
+}
+
+function checkAsModel(
+  form: ParsedHistory['form'],
+  jepsen: JepsenHistory,
+  model: string,
+  options: HistoryCheckOptions & { readonly hasTies: boolean },
+): ModelResult {
+  const { hasTies } = options;
+  const levels = levelNames.map(modelOf);
   const count = jepsen.operations.length;
   const time: TimeText = (ns) => lineOfLog(jepsen.lineAt(ns));
-  const budget = { ...options, time, isTimeless: !jepsen.hasTime, hasTies };
+  const budget = { ...options, time, isTimeless: !jepsen.hasTime };
   if (levels.includes(model))
     return checkIsolationLevel(form, transactionsOf(jepsen), levelNames[levels.indexOf(model)] as string, {
       time,
@@ -364,10 +440,7 @@ function checkJepsen(
   if (model === 'counter-bounds' && haveAllReadsFailed(calls))
     return byKeys(form, model, count, undecided(checkCalls(calls), counterUnread()));
   if (model !== 'multi-register') return byKeys(form, model, count, checkCalls(calls));
-  const [first, other] = withInitialValues(calls, jepsen.lineAt) as [ObjectOperation[], ObjectOperation[]];
-  const report = checkCalls(first);
-  const better = report.verdict === 'violation' && other !== first ? checkCalls(other) : report;
-  return byKeys(form, model, count, better.verdict === 'violation' ? report : better);
+  return byKeys(form, model, count, checkFromEachStart(startOfTransactions(calls, jepsen), checkCalls));
 }
 
 /** Whether a history has reads, and none of them got a response. */
@@ -390,34 +463,6 @@ function requireReadElement(
   return tallied.verdict === 'unknown' ? tallied : report;
 }
 
-/**
- * Checks registers whose initial values are unknown. If the likeliest initial value fails, it tries the
- * others.
- */
-function checkJepsenRegisters(jepsen: JepsenHistory, options: CheckOptions): LinearizabilityReport {
-  const registers = registersOf(jepsen);
-  const beginnings = initialValuesOf(registers);
-  const first = new Map<string, LinearizabilityReport>();
-  for (;;) {
-    const all = [...setupWrites(beginnings), ...registers];
-    const report = checkLinearizability(all, {
-      ...options,
-      describe: formatRegisterCall,
-      formatValue: (edn) => edn,
-      hasVersions: true,
-    });
-    const involved = new Set(report.violations[0]?.operations);
-    if (involved.size === 0) return report;
-    // A violation of the processes' own orders may span several keys.
-    const keys = all.filter(({ id }) => involved.has(id)).map(({ input }) => input.key);
-    const key = keys.find((each) => (beginnings.get(each)?.length ?? 0) > 1) ?? keys[0] ?? '';
-    const others = beginnings.get(key)?.slice(1) ?? [];
-    if (!first.has(key)) first.set(key, report);
-    if (others.length === 0) return first.get(key) ?? report;
-    beginnings.set(key, others);
-  }
-}
-
 function checkIsolationLevel(
   form: ParsedHistory['form'],
   transactions: readonly Transaction[],
@@ -433,7 +478,7 @@ function checkIsolationLevel(
   const { check, violations } = checkLevel(transactions, level, options);
   const verdict =
     violations.length > 0 ? 'violation' : check.status === 'passed' ? 'linearizable' : 'unknown';
-  const reported = violations.map((each) => ({ id: check.id, ...each }));
+  const reported = violations.map((each) => ({ id: check.id, ...each, total: 1 }));
   return {
     form,
     model: modelOf(level),
@@ -460,9 +505,9 @@ function byKeys(
   form: ParsedHistory['form'],
   model: string,
   operations: number,
-  report: LinearizabilityReport,
+  report: AssumingReport,
 ): ModelResult {
-  const { verdict, checks, violations, explanations, linearizations } = report;
+  const { verdict, checks, violations, explanations, linearizations, assumptions = [] } = report;
   const reported = violations.map((violation: Violation, at): HistoryViolation => ({
     id: violation.id,
     ...violationMessageOf(violation),
@@ -470,7 +515,16 @@ function byKeys(
     data: explanations[at] ?? { operations: violation.operations },
     operations: violation.operations,
   }));
-  return { form, model, verdict, operations, checks, violations: reported, order: linearizations };
+  return {
+    form,
+    model,
+    verdict,
+    operations,
+    assumptions,
+    checks,
+    violations: withTotals(reported, report.totals),
+    order: linearizations,
+  };
 }
 
 /** Checks each key by its values. Returns null if an operation is not one on a register. */
@@ -516,6 +570,6 @@ function checkEtcdHistory(form: ParsedHistory['form'], history: EtcdHistory, bud
     operations: operations.length,
     order: [{ key: '', operations: order() }],
     checks,
-    violations: reported,
+    violations: withTotals(reported),
   };
 }

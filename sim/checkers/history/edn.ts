@@ -146,15 +146,35 @@ export function visitEdn(
   const reader = new EdnReader(1, '', 'the end of the file', isJson, skimmer);
   const chunks = chunksIn(text)[Symbol.iterator]();
   const isInOne = reader.reachValue(chunks) && reader.open();
+  const firstLine = reader.line;
   while (reader.reachValue(chunks, skimmer)) {
     if (isInOne && reader.close()) {
       reader.reachValue(chunks);
       return reader.end();
     }
     const { line } = reader;
-    visitor(reader.readAcross(chunks, readValue), line);
+    let value: Edn;
+    try {
+      value = reader.readAcross(chunks, readValue);
+    } catch (error) {
+      throw error instanceof EdnSyntaxError ? error.inFormAt(line) : error;
+    }
+    visitor(value, line);
   }
-  if (isInOne) reader.fail('the end of the vector');
+  if (isInOne)
+    throw new EdnSyntaxError(reader.line, 'the end of the vector', 'the end of the file').inFormAt(firstLine);
+}
+
+class EdnSyntaxError extends HistoryFormatError {
+  /** An unclosed bracket or string shows only much later, so the error points to where its form began. */
+  inFormAt(line: number): HistoryFormatError {
+    if (line === this.line) return this;
+    return new HistoryFormatError(
+      line,
+      `${this.expected} in the form that starts here`,
+      `${this.found} in line ${this.line}`,
+    );
+  }
 }
 
 const readValue = (reader: EdnReader): Edn => reader.value();
@@ -297,7 +317,7 @@ class EdnReader {
   fail(expected: string, isCut = this.at >= this.text.length): never {
     this.isCut = isCut;
     const rest = this.text.slice(this.at, this.at + 200) + (this.source?.peek(400) ?? '');
-    throw new HistoryFormatError(this.line, expected, rest === '' ? this.endOfText : excerpt(rest));
+    throw new EdnSyntaxError(this.line, expected, rest === '' ? this.endOfText : excerpt(rest));
   }
 
   /** Skips whitespace and comments. Returns the next character's code, or -1 at the end. */

@@ -237,7 +237,7 @@ function isOfAccounts(operations: readonly JepsenOperation[]): boolean {
   return operations.some(({ outcome }) => outcome.status === 'ok' && outcome.output instanceof EdnMap);
 }
 
-function isFinal({ input }: JepsenOperation): boolean {
+export function isFinal({ input }: JepsenOperation): boolean {
   return input.isFinal === true;
 }
 
@@ -337,16 +337,23 @@ export function registersOf({ operations, lineAt }: JepsenHistory): KvOperation[
       return changed(operation, inputOf(operation.callNs, own(input.value)), outcome);
     if (isKeyed) requireSameKey(operation, lineAt);
     const [called, response] = [own(input.value), own(outcome.output)];
-    const isReported = reportsValue(
-      called,
-      mayHaveVersions && isVector(response) ? (response[1] ?? null) : response,
-    );
+    if (input.kind === 'cas' && response === false)
+      return changed<KvInput, KvOutput>(operation, inputOf(operation.callNs, called), {
+        status: 'ok',
+        output: { kind: 'compareAndSwap', succeeded: false },
+      });
+    // The response fills in what the call left nil, because a client may choose a value late.
+    const isReported = (mayHaveVersions && isVector(response) ? (response[1] ?? null) : response) !== null;
     const request = isReported ? inputOf(endOf(operation), response) : inputOf(operation.callNs, called);
     return changed(operation, request, {
       status: 'ok',
       output: registerOutput(request, response, mayHaveVersions),
     });
   });
+}
+
+function endOf({ returnNs }: JepsenOperation): number {
+  return returnNs ?? Infinity;
 }
 
 /**
@@ -358,14 +365,6 @@ function changed<Input, Output>(
   outcome: OperationOutcome<Output>,
 ): Operation<Input, Output> {
   return { id, process, client, input, callNs, callSequence, returnNs, returnSequence, outcome };
-}
-
-/**
- * Whether a write's response contains the value that was written, as opposed to only a boolean or nil. That
- * value then fills in what the call left nil, because a client may choose it late.
- */
-export function reportsValue(called: Edn, response: Edn): boolean {
-  return response !== null && (typeof response !== 'boolean' || typeof called === 'boolean');
 }
 
 /** Throws HistoryFormatError if the response to a [key value] request names another key. */
@@ -422,188 +421,13 @@ function registerOutput({ kind }: KvInput, seen: Edn, mayHaveVersions: boolean):
     : { kind: 'put', ...revisionField };
 }
 
-// --- initial values
-
-/**
- * Evidence for whether one object started at 0: when 0 was first read, when it was first written, and when
- * any write first completed.
- */
-interface ZeroEvidence {
-  /** The earliest call that may have observed 0, including a swap with an unknown outcome. */
-  firstObserverNs: number;
-  seen: Operation<unknown, unknown> | null;
-  writtenNs: number;
-  settledNs: number;
-}
-
-/**
- * Infers initial values. Tests start with nil as often as with 0, and histories do not record which. An
- * object started at 0 if a client read 0 before any write of 0 began and before any other write completed.
- *
- *     process 0   write 1 |------------|       write 0 |---|
- *     process 1        read 0 |---|                            <- 0 was there
- */
-class InitialValues {
-  private readonly objects = new Map<string, ZeroEvidence>();
-
-  private of(key: string): ZeroEvidence {
-    const known = this.objects.get(key);
-    if (known !== undefined) return known;
-    const early: ZeroEvidence = {
-      seen: null,
-      firstObserverNs: Infinity,
-      writtenNs: Infinity,
-      settledNs: Infinity,
-    };
-    this.objects.set(key, early);
-    return early;
-  }
-
-  saw(operation: Operation<unknown, unknown>, key: string, value: unknown): void {
-    const early = this.of(key);
-    if (operation.outcome.status === 'fail' || !isZero(value)) return;
-    early.firstObserverNs = Math.min(early.firstObserverNs, operation.callNs);
-    if (operation.outcome.status !== 'ok') return;
-    if (early.seen === null || endOf(operation) < endOf(early.seen)) early.seen = operation;
-  }
-
-  wrote(operation: Operation<unknown, unknown>, key: string, value: unknown): void {
-    const { outcome, callNs } = operation;
-    const early = this.of(key);
-    if (outcome.status === 'ok') early.settledNs = Math.min(early.settledNs, endOf(operation));
-    if (outcome.status !== 'fail' && isZero(value)) early.writtenNs = Math.min(early.writtenNs, callNs);
-  }
-
-  /** Returns, for each object, the possible answers to "did it start at 0?", most likely first. */
-  all(): Map<string, readonly boolean[]> {
-    return new Map(
-      [...this.objects].map(([key, { seen, firstObserverNs, writtenNs, settledNs }]) => {
-        if (firstObserverNs === Infinity || firstObserverNs > settledNs) return [key, [false]];
-        return [
-          key,
-          seen !== null && seen.callNs <= settledNs && endOf(seen) < writtenNs ? [true] : [false, true],
-        ];
-      }),
-    );
-  }
-}
-
-function isZero(value: unknown): boolean {
-  return value === 0 || value === '0';
-}
-
-function endOf({ returnNs }: Operation<unknown, unknown>): number {
-  return returnNs ?? Infinity;
-}
-
-/** Creates a synthetic operation that precedes all others, to set an object's initial value. */
-function setupOperation<Input, Output>(
-  place: number,
-  input: Input,
-  output: Output,
-): Operation<Input, Output> {
-  const times = { callNs: 0, callSequence: 0, returnNs: 0, returnSequence: 1 };
-  return {
-    id: -place,
-    process: -1 - place,
-    client: 'the test setup',
-    input,
-    ...times,
-    outcome: { status: 'ok', output },
-  };
-}
-
-/** Returns, for each key, the possible answers to "did the register start at 0?", most likely first. */
-export function initialValuesOf(registers: readonly KvOperation[]): Map<string, readonly boolean[]> {
-  const beginnings = new InitialValues();
-  for (const operation of registers) {
-    const { input, outcome } = operation;
-    const expected = input.kind === 'compareAndSwap' && 'value' in input.expected ? input.expected : null;
-    if (expected !== null) beginnings.saw(operation, input.key, expected.value);
-    // A swap to the same value is only a read.
-    if (input.kind === 'put' || (input.kind === 'compareAndSwap' && expected?.value !== input.value))
-      beginnings.wrote(operation, input.key, input.value);
-    else if (outcome.status === 'ok' && outcome.output.kind === 'get')
-      beginnings.saw(operation, input.key, outcome.output.value);
-  }
-  return beginnings.all();
-}
-
-/** Returns the setup writes for the registers that most likely started at 0. */
-export function setupWrites(beginnings: ReadonlyMap<string, readonly boolean[]>): KvOperation[] {
-  return [...beginnings]
-    .filter(([, [likeliest]]) => likeliest)
-    .map(([key], place) =>
-      setupOperation<KvInput, KvOutput>(place, { kind: 'put', key, value: '0' }, { kind: 'put' }),
-    );
-}
-
-function stepsGiven(
-  { callNs, input: { value } }: ObjectOperation,
-  lineAt: LineAt,
-): readonly (readonly unknown[])[] {
-  const isRight = Array.isArray(value) && value.every((step) => Array.isArray(step) && step.length > 1);
-  if (isRight) return value as readonly (readonly unknown[])[];
-  const expected = ':value [[:read KEY nil] [:write KEY VALUE] ...]';
-  throw new HistoryFormatError(lineAt(callNs), expected, excerptOf(ednOf(value)));
-}
-
-/**
- * Replaces a transaction's steps with those in its response, because a read request may not list its steps.
- */
-function withSteps(call: ObjectOperation): ObjectOperation {
-  const { input, outcome } = call;
-  const request = input.f === 'read' ? [] : input.value;
-  return { ...call, input: { ...input, value: outcome.status === 'ok' ? outcome.output : request } };
-}
-
-/**
- * Returns the history once per candidate initial state of its registers, most likely first. Throws
- * HistoryFormatError.
- */
-export function withInitialValues(
-  request: readonly ObjectOperation[],
-  lineAt: LineAt,
-): (readonly ObjectOperation[])[] {
-  const beginnings = new InitialValues();
-  const calls = request.map(withSteps);
-  for (const call of calls) {
-    const steps = stepsGiven(call, lineAt);
-    /** The last value that this transaction read or wrote for each register. */
-    const own = new Map<string, unknown>();
-    for (const [fn, name, value = null] of steps) {
-      const key = JSON.stringify([call.input.key ?? null, name]);
-      if (!/^:?w/.test(String(fn))) {
-        if (!own.has(key)) beginnings.saw(call, key, value);
-      } else if (own.get(key) !== value) beginnings.wrote(call, key, value);
-      own.set(key, value);
-    }
-  }
-  const all = [...beginnings.all()];
-  return [0, -1].map((likeliest) => {
-    const began = new Map<string | null, unknown[]>();
-    for (const [both, ways] of all) {
-      const [key, name] = JSON.parse(both) as [string | null, unknown];
-      if (ways.at(likeliest) === true) began.set(key, [...(began.get(key) ?? []), [':write', name, 0]]);
-    }
-    if (began.size === 0) return calls;
-    const prepared = [...began].map(([key, value], place) =>
-      setupOperation<ObjectCall, unknown>(
-        place,
-        { f: 'txn', value, ...(key === null ? {} : { key }) },
-        value,
-      ),
-    );
-    return [...prepared, ...calls];
-  });
-}
-
 /** Formats a register operation in Jepsen's notation: `:cas [1 2]`, `:read [x 3]`. */
 export function formatRegisterCall(input: KvInput, output: KvOutput | undefined): string {
   const keyed = (value: string): string => (input.key === jepsenRegister ? value : `[${input.key} ${value}]`);
+  const isRefused = output?.kind === 'compareAndSwap' && !output.succeeded;
   if (input.kind === 'put') return `:write ${keyed(input.value)}`;
   if (input.kind === 'compareAndSwap' && 'value' in input.expected)
-    return `:cas ${keyed(`[${input.expected.value ?? 'nil'} ${input.value}]`)}`;
+    return `:cas ${keyed(`[${input.expected.value ?? 'nil'} ${input.value}]`)}${isRefused ? ' = false' : ''}`;
   return `:read ${keyed(output?.kind === 'get' ? (output.value ?? 'nil') : 'nil')}`;
 }
 
@@ -737,10 +561,11 @@ export function callsOf({ operations: all, lineAt }: JepsenHistory, model: strin
     const [tuple, called] = parted(input.value);
     const response = outcome.status === 'ok' ? parted(outcome.output)[1] : null;
     const isPut = puts(input.kind, model);
+    const isFilledIn = isPut && response !== null && typeof response !== 'boolean';
     const key = input.key ?? tuple;
     const call: ObjectCall = {
       f: input.kind,
-      value: plainOf(isPut && reportsValue(called, response) ? response : called, isPut),
+      value: plainOf(isFilledIn ? response : called, isPut),
       by: client,
       ...(key === undefined ? {} : { key: identityOf(key) }),
     };
@@ -758,7 +583,8 @@ export function formatCall({ f, value, key }: ObjectCall, output: unknown): stri
   return shown === null ? `:${f}` : `:${f} ${formatted}`;
 }
 
-function ednOf(value: unknown): Edn {
+/** Converts plain data back to EDN. */
+export function ednOf(value: unknown): Edn {
   if (typeof value === 'string') return ambiguousString.test(value) ? value : { text: value };
   if (Array.isArray(value)) return value.map(ednOf);
   if (value instanceof Map)

@@ -16,6 +16,11 @@ export interface Operation<Input, Output> {
   readonly client?: string;
   /** The line of the call, if the history was read from a file. */
   readonly line?: number;
+  /**
+   * True for a write that sets its object's initial value. It precedes all others, even without real time.
+   * @internal
+   */
+  readonly isSetup?: true;
   /** The request. */
   readonly input: Input;
   /** The time of the call. Simulated runs use nanoseconds of virtual time. */

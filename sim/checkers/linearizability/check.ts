@@ -80,6 +80,11 @@ export interface LinearizabilityReport {
   readonly linearizations: readonly { readonly key: string; readonly operations: readonly number[] }[];
   /** Explains the first partition that is not linearizable. */
   readonly explanations: readonly Explanation[];
+  /**
+   * By message id: how many violations the checker found, if `violations` may list only some.
+   * @internal
+   */
+  readonly totals?: ReadonlyMap<string, number>;
 }
 
 /**

@@ -8,6 +8,7 @@
  * Hashes can collide, so an order of string operations is then replayed on their bytes.
  */
 import { EventType } from '../history/event_table.ts';
+import type { InitialValue } from '../history/initial_values.ts';
 import type { Timeline } from '../history/operation.ts';
 import type { OperationTable } from '../history/operation_table.ts';
 import { absent, hashFactor, nil, type ValueId, ValueKind, type ValueTable } from '../history/values.ts';
@@ -35,6 +36,8 @@ export interface KeyOrders {
   readonly ordered: readonly OrderedKey[];
   /** Whether an operation, by its index, is on a key for which no order was found. Null if none is. */
   readonly isLeft: ((operation: number) => boolean) | null;
+  /** The initial value of registers that the orders need. Undefined if they fit any. */
+  readonly initial: InitialValue | undefined;
   readonly steps: number;
 }
 
@@ -45,14 +48,14 @@ export function orderKeys(table: OperationTable, stepsMax: number): KeyOrders | 
   if (!areTexts && numbers.some((number) => number < 0 || number >= get)) return null;
   if (!table.hasTime || table.ties.length > 0) return null;
   const rows = new KeyedRows(table, numbers);
-  if (!rows.translate()) return null;
+  if (!rows.translate() || (rows.mayNeedNil && !rows.needsNil)) return null;
   const keys = rows.sortByKey();
   const machine = new ColumnMachine(keys, table.events.values);
   const ordered: OrderedKey[] = [];
   const left = new Set<number>();
   let steps = 0;
-  // A register starts as nil or 0, and probably as the one before it did.
-  const initials = areTexts ? [0] : [nil, 0];
+  // All registers start as nil, or all as 0. If no operation sees nil, an order that fits nil fits 0 too.
+  let initials = areTexts ? [0] : rows.needsNil ? [nil] : [nil, 0];
   for (const [number, key] of rows.keyIds.entries()) {
     const timeline = machine.select(number);
     const count = machine.count;
@@ -64,7 +67,7 @@ export function orderKeys(table: OperationTable, stepsMax: number): KeyOrders | 
       steps += search.steps;
       if (verdict !== 'linearizable') continue;
       order = search.order;
-      if (at > 0) initials.reverse();
+      if (at > 0) initials = [initial];
       break;
     }
     if (order === null || (areTexts && !machine.fitsBytes(order))) left.add(number);
@@ -72,7 +75,9 @@ export function orderKeys(table: OperationTable, stepsMax: number): KeyOrders | 
   }
   const { keyOf } = rows;
   const isLeft = left.size === 0 ? null : (operation: number) => left.has(keyOf[operation] as number);
-  return { model: areTexts ? 'texts' : 'registers', ordered, isLeft, steps };
+  const isFree = areTexts || initials.length > 1 || ordered.length === 0;
+  const initial = isFree ? undefined : rows.needsNil ? null : 0;
+  return { model: areTexts ? 'texts' : 'registers', ordered, isLeft, initial, steps };
 }
 
 /** A step of the machine is its function, `required`, `factor` and `addend`. */
@@ -102,6 +107,9 @@ class KeyedRows {
   /** The keys in the order of first use. That of a history without keys is `absent`. */
   readonly keyIds: ValueId[] = [];
   readonly keyOf: Int32Array;
+  /** Whether an operation on a register saw nil, and whether one without a response may have. */
+  needsNil = false;
+  mayNeedNil = false;
   private readonly table: OperationTable;
   private readonly values: ValueTable;
   private readonly functionNumbers: readonly number[];
@@ -173,6 +181,10 @@ class KeyedRows {
       return false;
     if (value === nil ? !isRead : f >= get && values.kindOf(value) !== ValueKind.text) return false;
     const isDropped = status === EventType.fail || (isRead && status !== EventType.ok);
+    if (!isDropped && (f === cas ? other === nil : f === read && value === nil)) {
+      this.mayNeedNil = true;
+      this.needsNil ||= status === EventType.ok;
+    }
     rows[rowWords * operation] = isDropped ? dropped : status === EventType.ok ? f : f | openBit;
     // nil has the hash and the length of the empty string.
     rows[rowWords * operation + 1] = f < get ? values.interned(value) : values.hashOf(value);

@@ -182,14 +182,18 @@ class Search<State, Input, Output> {
     this.model = fullModel(model);
     const numbers = new Map<number, number>();
     const all = parts.flatMap((operations, part) => operations.map((operation) => ({ operation, part })));
+    const states = parts.map(() => this.model.initial);
     for (const { operation, part } of all.sort(byCall)) {
+      if (operation.isSetup === true) {
+        states[part] = this.model.step(this.model.initial, operation.input, undefined) as Possible<State>;
+        continue;
+      }
       const process = numbers.get(operation.process) ?? numbers.size;
       numbers.set(operation.process, process);
       const own = (this.completed[process] ??= []);
       const bit = isOpen(operation) ? 1n << BigInt(this.open.length) : 0n;
       (bit === 0n ? own : this.open).push({ operation, part, process, at: own.length, bit });
     }
-    const states = parts.map(() => this.model.initial);
     this.first = { states, done: this.completed.map(() => 0), placed: 0, used: 0n, last: null };
   }
 

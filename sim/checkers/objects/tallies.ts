@@ -413,9 +413,17 @@ export function checkWithTally(
       status,
       detail: withRemark(counted(history.length, 'operation'), why),
     };
-    const violations = isMessage(found) ? [] : found.slice(0, violationsMax);
+    const totals = new Map<string, number>();
+    // The first of each kind is kept, however many of other kinds precede it.
+    const violations = (isMessage(found) ? [] : found).filter(({ text }, at) => {
+      const { messageId } = text({ operation: '' });
+      const before = totals.get(messageId) ?? 0;
+      totals.set(messageId, before + 1);
+      return at < violationsMax || before === 0;
+    });
     return {
       verdict,
+      totals,
       checks: [check],
       violations: violations.map(({ text, operations }) => ({
         id,

@@ -92,7 +92,7 @@ describe('detcd check FILE...', () => {
     const events = ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :generate, :value 1}`);
     writeFileSync(file('ids.edn'), events.join('\n'));
     expect(detcdHere('check', file('ids.edn')).out).toMatch(
-      /unique-ids model \(guessed\)\n.*--model .*growing-ids\.\n$/,
+      /unique-ids model \(guessed\)\n.*stronger growing-ids model passes too\.\n.*--model .*growing-ids\.\n$/,
     );
     expect(detcdHere('check', file('ids.edn'), '--model', 'unique-ids').out).toMatch(/unique-ids model\n$/);
   });

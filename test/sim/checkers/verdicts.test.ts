@@ -3,19 +3,9 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { bankModel, calls, checkAgainstModel, checkRecording } from '../../../sim/api/checkers.ts';
 import { decimalSum } from '../../../sim/checkers/objects/decimal.ts';
+import { oneByOne } from './history/one_by_one.ts';
 
 const given = (file: string): string => readFileSync(new URL(`given/${file}`, import.meta.url), 'utf8');
-
-function oneByOne(
-  ...operations: readonly (readonly [verb: string, request: string, response?: string])[]
-): string {
-  return operations
-    .flatMap(([verb, request, response = request]) => [
-      `{:process 0, :type :invoke, :f :${verb}, :value ${request}}`,
-      `{:process 0, :type :ok, :f :${verb}, :value ${response}}`,
-    ])
-    .join('\n');
-}
 
 it('a guessed model comes with the others that fit', () => {
   const overtaken = oneByOne(['enqueue', '1'], ['enqueue', '2'], ['dequeue', 'nil', '2']);

@@ -108,9 +108,7 @@ describe('EDN files', () => {
       [2, new EdnMap([':b', { text: 'x\ny' }])],
       [6, new EdnMap([':c', [2]])],
     ]);
-    expect(() => visitEdn('[{:a 1}\n', () => {})).toThrow(
-      'expected the end of the vector, found the end of the file',
-    );
+    expect(() => visitEdn('[{:a 1}\n', () => {})).toThrow('line 1: expected the end of the vector');
     expect(() => visitEdn('[{:a 1}]\n{:b 1}', () => {})).toThrow('line 2: expected the end of the file');
   });
 

@@ -146,7 +146,7 @@ describe('a history of', () => {
     // One history that holds several independent tests, each under its own key.
     [
       'multi-register',
-      ['0 done txn [1 [[:write :x 1]]]', '0 done txn [2 [[:read :x 0]]]', '0 done txn [3 [[:read :x nil]]]'],
+      ['0 done txn [1 [[:write :x 1]]]', '0 done txn [2 [[:read :x 0]]]', '0 done txn [3 [[:read :x 0]]]'],
       '0 done txn [2 [[:read :x 1]]]',
     ],
     [
