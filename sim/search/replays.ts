@@ -58,12 +58,15 @@ export function caseOf({ seed, options, faultSchedule, bootMs }: RunInfo): RunCa
   };
 }
 
+/** A case that plays the scenario's nemesis. */
+type ScriptedCase = Omit<RunCase, 'faultSchedule'> & { readonly faultSchedule: undefined };
+
 /** Builds the request that runs a case, with the scenario and seed of `base`. */
-export function requestOfCase(base: RunRequest, runCase: RunCase): RunRequest {
+export function requestOfCase(base: RunRequest, runCase: RunCase | ScriptedCase): RunRequest {
   // The case's load replaces the base's even if it is empty. `bootMs` is a result of a run, not an input.
-  const { load: _baseLoad, ...fixed } = base;
-  const { load, bootMs: _bootMs, ...edited } = runCase;
-  return { ...fixed, ...edited, ...(load.length > 0 && { load }) };
+  const { load: _baseLoad, faultSchedule: _baseFaults, ...fixed } = base;
+  const { load, faultSchedule, bootMs: _bootMs, ...edited } = runCase;
+  return { ...fixed, ...edited, ...(faultSchedule && { faultSchedule }), ...(load.length > 0 && { load }) };
 }
 
 /** Identifies a case, whatever the order of its fields is. */
@@ -239,7 +242,7 @@ function outcomeOf({ info, trace }: RunFile): Outcome {
  */
 export function simulate(
   base: RunRequest,
-  runCase: RunCase,
+  runCase: RunCase | ScriptedCase,
   eventsMax: number,
   { capture, isDecided, onOpen }: ReplayOptions = {},
 ): Replay {

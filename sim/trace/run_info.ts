@@ -192,7 +192,7 @@ export interface RunOptions extends ServiceOverrides {
   readonly spares?: number;
   /** The client operations that remain after shrinking. Absent if every client runs its whole script. */
   readonly load?: readonly ClientLoad[];
-  /** The shrink candidates that lead from the seed's input to this run's. Absent if it was not shrunk. */
+  /** The steps from the seed's input to this run's (run/workload/input.ts). Absent if it was not shrunk. */
   readonly inputPath?: readonly number[];
   /**
    * The knobs (tunable sizes and limits of a service) that this run changed from their defaults. Absent if

@@ -1,5 +1,6 @@
 /** The fault phase: the nemesis or a single fault, the workload, and the scenario's invariants. */
 import { nsPerMs } from '../../../core/limits.ts';
+import { UsageError } from '../../base/input.ts';
 import { singleFaultOf } from '../../base/seed.ts';
 import { isFault } from '../../faults/classify.ts';
 import type { AnyAction } from '../../faults/fault.ts';
@@ -134,6 +135,11 @@ function startWorkload(run: RunParts): void {
   const { request, world, clients, input, program } = run;
   const { workload } = request.scenario;
   if (workload === undefined) return;
+  if (typeof workload === 'object' && input?.hasCommands === true)
+    throw new UsageError(
+      '`input`: the commands of fc.commands cannot reach a workload in another module. Write the workload as a function*, or draw plain data with fc.array.',
+      ['input'],
+    );
   startScripts(world, clients, 'workload', (client, number) => {
     input?.giveTo(client as object);
     const kept = request.load?.find((each) => each.client === number)?.operations;

@@ -6,6 +6,10 @@
  * The seed generates the first value. Each number of the path then picks one of the current value's shrink
  * candidates: `[2, 0]` is the first candidate of the third candidate. A trace records only the path.
  *
+ * fast-check drops the start of a list first, which moves everything after it in time. So a path can also
+ * remove any items of a list. That step is three numbers: `removalMark` plus the list's position in `listsIn`,
+ * the first item, and the number of items.
+ *
  * fast-check is the user's dependency, so nothing here imports it. The arbitrary is used through its public
  * methods, and draws from one of the world's random streams.
  */
@@ -13,6 +17,7 @@ import { UsageError } from '../../base/input.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { copyData, ProgramError } from '../machines/datagrams.ts';
+import { type InputList, isCommandList, listsIn, partAt, withPart } from './input_lists.ts';
 
 /** A value of an arbitrary, with the context that the arbitrary needs to shrink it. */
 export interface ArbitraryValue<Input> {
@@ -28,21 +33,54 @@ export interface InputArbitrary<Input = unknown> {
   generate(random: never, biasFactor: number | undefined): ArbitraryValue<Input>;
   /** Lists simpler values, the simplest first. */
   shrink(value: Input, context: unknown): Iterable<ArbitraryValue<Input>>;
+  /** Whether the arbitrary can generate this value. It may return false if it cannot tell, as after `map`. */
+  canShrinkWithoutContext?(value: unknown): boolean;
+}
+
+/** Greater than the position of any shrink candidate. */
+const removalMark = 1_000_000_000;
+
+/** Commands that were removed from the value of `fc.commands` at `location`. */
+interface CommandRemoval extends Pick<InputList, 'location'> {
+  readonly start: number;
+  readonly count: number;
 }
 
 /** The input of one run, or of one of its shrink candidates. */
 export class DrawnInput {
-  /** The positions of the shrink candidates that lead from the seed's value to this one. */
+  /** The steps that lead from the seed's value to this one. */
   readonly path: readonly number[];
   /** Whether a fault script has read `nemesis.input`. */
   isReadByNemesis = false;
   private readonly arbitrary: InputArbitrary;
   private readonly drawn: ArbitraryValue<unknown>;
 
-  private constructor(arbitrary: InputArbitrary, drawn: ArbitraryValue<unknown>, path: readonly number[]) {
+  /** fast-check cannot shrink an edited list of commands, so `drawn` keeps them all. */
+  private readonly removals: readonly CommandRemoval[];
+  /** The lists of commands that remain. */
+  private readonly commandLists: readonly InputList[];
+
+  private constructor(
+    arbitrary: InputArbitrary,
+    { value, context }: ArbitraryValue<unknown>,
+    path: readonly number[],
+    removals: readonly CommandRemoval[] = [],
+  ) {
     this.arbitrary = arbitrary;
-    this.drawn = drawn;
+    // Only the first read of `value` gives the commands that `context` refers to. Later ones give clones.
+    this.drawn = { value, context };
     this.path = path;
+    this.removals = removals;
+    this.commandLists = listsIn(value).flatMap(({ location }) => {
+      const list = partAt(value, location);
+      if (!isCommandList(list)) return [];
+      // fast-check's candidates have only the commands that it has seen run.
+      for (const each of list.commands) each.hasRan = true;
+      const items = list.commands.map(({ cmd }) => cmd);
+      for (const removal of removals)
+        if (removal.location.join() === location.join()) items.splice(removal.start, removal.count);
+      return { location, items };
+    });
   }
 
   /** Draws from a run's root stream. Throws UsageError if the arbitrary has no value at `path`. */
@@ -51,13 +89,36 @@ export class DrawnInput {
     // As in fast-check's first 1,000 runs: one draw in 2 to 4 prefers small and extreme values.
     const biasFactor = stream.between(2, 4);
     const first = arbitrary.generate(new FastCheckRandom(stream) as never, biasFactor);
-    return path.reduce((input, at) => input.candidateAt(at), new DrawnInput(arbitrary, first, []));
+    let input: DrawnInput | undefined = new DrawnInput(arbitrary, first, []);
+    while (input !== undefined && input.path.length < path.length) {
+      const [step = 0, start = 0, count = 0]: number[] = path.slice(input.path.length);
+      input = step < removalMark ? input.candidateAt(step) : input.without(step - removalMark, start, count);
+    }
+    if (input !== undefined) return input;
+    throw new UsageError(
+      '`input` no longer has the shrunk value that was recorded: restore the arbitrary and the version of fast-check, or run the seed again.',
+      ['input'],
+    );
   }
 
-  /** Returns a copy of the value. Throws UsageError if it is not plain data. */
-  copy(): unknown {
+  /** Whether the value has a list from `fc.commands`. */
+  get hasCommands(): boolean {
+    return this.commandLists.length > 0;
+  }
+
+  /**
+   * Returns a copy of the value, in which each list of commands is an array of `map(command)`. Throws
+   * UsageError if the rest is not plain data.
+   */
+  copy(map = (command: unknown): unknown => command): unknown {
+    const replace = (value: unknown, partOf: (list: InputList) => unknown): unknown =>
+      this.commandLists.reduce((edited, list) => withPart(edited, list.location, partOf(list)), value);
     try {
-      return copyData(this.drawn.value, 'input');
+      const data = copyData(
+        replace(this.drawn.value, () => []),
+        'input',
+      );
+      return replace(data, ({ items }) => items.map((each) => map(each)));
     } catch (error) {
       if (!(error instanceof ProgramError)) throw error;
       throw new UsageError(`${error.message}: map the arbitrary to plain data.`, ['input']);
@@ -81,24 +142,56 @@ export class DrawnInput {
 
   /** The value on one line, for reports. */
   get text(): string {
-    return dataText(this.copy());
+    return dataText(this.copy(describeCommand));
   }
 
-  /** Lists the simpler inputs lazily, the simplest first. */
+  /** The lists in the value, each before those that it contains. */
+  get lists(): InputList[] {
+    return listsIn(this.drawn.value).map((list) => this.commandsAt(list) ?? list);
+  }
+
+  private commandsAt({ location }: InputList): InputList | undefined {
+    return this.commandLists.find((each) => each.location.join() === location.join());
+  }
+
+  /**
+   * Returns the input without some items of the list at `position` in `lists`. Returns undefined unless the
+   * arbitrary is known to allow that value.
+   */
+  without(position: number, start: number, count: number): DrawnInput | undefined {
+    const { arbitrary, drawn, removals } = this;
+    const list = this.lists[position];
+    if (list === undefined) return undefined;
+    const { location, items } = list;
+    const path = [...this.path, removalMark + position, start, count];
+    if (this.commandsAt(list) !== undefined)
+      return new DrawnInput(arbitrary, drawn, path, [...removals, { location, start, count }]);
+    const value = withPart(drawn.value, location, items.toSpliced(start, count));
+    if (arbitrary.canShrinkWithoutContext?.(value) !== true) return undefined;
+    return new DrawnInput(arbitrary, { value, context: undefined }, path);
+  }
+
+  /** Lists the arbitrary's own simpler inputs lazily, the simplest first. */
   *candidates(): Generator<DrawnInput, void, undefined> {
-    const { arbitrary, drawn, path } = this;
+    const { arbitrary, drawn, path, removals } = this;
     let position = 0;
     for (const candidate of arbitrary.shrink(drawn.value, drawn.context))
-      yield new DrawnInput(arbitrary, candidate, [...path, position++]);
+      yield new DrawnInput(arbitrary, candidate, [...path, position++], removals);
   }
 
-  private candidateAt(position: number): DrawnInput {
-    for (const candidate of this.candidates()) if (candidate.path.at(-1) === position) return candidate;
-    throw new UsageError(
-      '`input` no longer has the shrunk value that was recorded: restore the arbitrary and the version of fast-check, or run the seed again.',
-      ['input'],
-    );
+  private candidateAt(position: number): DrawnInput | undefined {
+    const { arbitrary, drawn, path, removals } = this;
+    const [candidate] = Iterator.from(arbitrary.shrink(drawn.value, drawn.context)).drop(position);
+    return candidate && new DrawnInput(arbitrary, candidate, [...path, position], removals);
   }
+}
+
+/** Returns the result of a command's own `toString`, or else its class and its fields. */
+function describeCommand(command: unknown): string {
+  const { toString, constructor } = Object(command) as object;
+  return toString === Object.prototype.toString
+    ? `${constructor.name} ${dataText(command)}`
+    : String(command);
 }
 
 /** Generates one value of an arbitrary, without a bias towards extreme values. */

@@ -208,6 +208,8 @@ export class Search {
   pass = '';
   /** Whether a script has derived the faults from the input, which then must not change without them. */
   doFaultsFollowInput = false;
+  /** Whether the input lists the faults. A candidate with other faults is then skipped. */
+  keepsFaults = false;
   /** The `recoveryMs` of drafts. Undefined while each candidate is verified. */
   draftRecoveryMs: number | undefined;
   /** The cases that were accepted and not refuted, in order, from the original one. */
@@ -260,6 +262,11 @@ export class Search {
       this.workMax = this.work + budgetFor(purpose, this.replays.original);
     this.lastGain = undefined;
     if (this.options.stopsEarly === true && purpose === 'simplifying') this.markGain();
+  }
+
+  /** Charges a run that the caller has made to the budget. */
+  charge(work: number): void {
+    this.work += work;
   }
 
   private markGain(): void {
@@ -382,6 +389,7 @@ export class Search {
       position++;
       const key = caseKey(this.drafted(candidate));
       if (seen.has(key) || this.rejected.has(key)) continue;
+      if (this.keepsFaults && faultsKey(candidate) !== faultsKey(this.current)) continue;
       seen.add(key);
       yield { candidate, key, position };
     }
@@ -478,6 +486,9 @@ export class Search {
 }
 
 const withoutFaults = (runCase: RunCase): RunCase => ({ ...runCase, faultSchedule: [] });
+
+const faultsKey = ({ faultSchedule }: RunCase): string =>
+  JSON.stringify(faultSchedule.filter((each) => !isAnnotation(each)));
 
 type RunFilter = (file: RunFile) => boolean;
 

@@ -232,13 +232,16 @@ function shrinkWithDrafts(search: Search, request: RunRequest): PassesResult {
 /** Removes faults, and then simplifies the rest. If the times must be kept, nothing moves. */
 function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[]): PassesResult {
   const keepsTime = kept.includes('time');
+  search.keepsFaults = false;
   removeWholeFaults(search, request, keepsTime);
   // This comes second, because a stored failure needs few faults for the seed's own input.
   search.doFaultsFollowInput = doesScriptReadInput(search, request);
   if (search.doFaultsFollowInput && !(keepsTime && failsWithSimplestInput(search, request))) {
     search.spendOn('simplifyingInput');
     search.pass = 'input';
-    if (shrinkInputOfScript(search, request)) removeWholeFaults(search, request, keepsTime);
+    const { current } = search;
+    search.keepsFaults = shrinkInputOfScript(search, request);
+    if (search.current !== current) removeWholeFaults(search, request, keepsTime);
   }
   search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');
   if (!keepsTime)

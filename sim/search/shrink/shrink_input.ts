@@ -1,6 +1,9 @@
 /**
  * Shrinks a run's input. The input is drawn from an arbitrary: a generator, as in fast-check, that also
- * offers simpler candidates for each value. `inputPath` lists the candidates taken since the seed's value.
+ * offers simpler candidates for each value. `inputPath` lists the steps taken since the seed's value.
+ *
+ * The ends of its lists go first. What follows the failure cannot matter, and all that remains keeps its
+ * timing. Then other items go, from the last to the first, and finally the values are simplified.
  *
  * Sometimes the input and the faults can shrink only together. In this example, the bug needs the fault to
  * hit operation c. Dropping a and b loses the bug, and so does moving the fault earlier. Doing both keeps it:
@@ -11,14 +14,114 @@
  * If the fault script reads the input, a simpler input gets the faults that the script injects for it
  * instead.
  */
-import { ScenarioCodeError } from '../../run/machines/process.ts';
+import { isFault } from '../../faults/classify.ts';
+import { faultsOf } from '../../faults/registry.ts';
+import { type Run, type RunRequest, worldSeedOf } from '../../run/run.ts';
 import { DrawnInput, type InputArbitrary } from '../../run/workload/input.ts';
-import { UsageError } from '../../base/input.ts';
-import { openRun, type RunRequest, worldSeedOf } from '../../run/run.ts';
 import { rootStream } from '../../run/world/world.ts';
-import type { Search } from './candidates.ts';
-import { requestOfCase, type RunCase } from '../replays.ts';
+import { defaultLinks } from '../../world/network.ts';
+import { type Replay, type RunCase, simulate } from '../replays.ts';
+import { findViolation, type Search } from './candidates.ts';
+import { bisect } from './removal.ts';
 import { workloadCalls } from './shrunk_steps.ts';
+
+/** Simplifies one input as far as the budget allows. */
+class InputShrinker {
+  private input: DrawnInput;
+  private readonly search: Search;
+  private readonly attempt: (candidate: DrawnInput, isSmaller: boolean) => boolean;
+  /** The texts of the inputs that were tried, because different paths can lead to one value. */
+  private readonly tried = new Set<string>();
+  /** Whether the arbitrary has allowed a removal from an array. */
+  private isEditable = false;
+
+  /** `attempt` returns whether the run fails with a candidate, and then makes it the current case. */
+  constructor(search: Search, request: RunRequest, attempt: InputShrinker['attempt']) {
+    const arbitrary = request.scenario.input as InputArbitrary;
+    this.input = DrawnInput.draw(arbitrary, rootStream(worldSeedOf(request)), search.current.inputPath);
+    this.tried.add(this.input.text);
+    this.search = search;
+    this.attempt = attempt;
+  }
+
+  run(): void {
+    for (let before; before !== this.input;) {
+      before = this.input;
+      this.forEachList((list, length) =>
+        bisect(0, length, (kept) => this.remove(list, kept, this.lengthOf(list) - kept)),
+      );
+      while (!this.isEditable && this.acceptsAny(shortestByStart(this.input)));
+      this.forEachList((list) => this.removeChunks(list));
+      while (this.acceptsAny(this.simplerValues()));
+    }
+  }
+
+  /** Lists the arbitrary's candidates, without the removals that the other steps cover. */
+  private simplerValues(): Iterable<DrawnInput> {
+    const count = countItems(this.input);
+    return this.input.candidates().filter((each) => !this.isEditable || countItems(each) >= count);
+  }
+
+  private lengthOf(list: number): number {
+    return this.input.lists[list]?.items.length ?? 0;
+  }
+
+  private forEachList(edit: (list: number, length: number) => void): void {
+    for (let list = 0; list < this.input.lists.length && !this.search.isOutOfBudget; list++)
+      edit(list, this.lengthOf(list));
+  }
+
+  private removeChunks(list: number): void {
+    for (let size = this.lengthOf(list) >> 1; size > 0; size >>= 1)
+      for (let end = this.lengthOf(list); end >= size && !this.search.isOutOfBudget; end -= size)
+        this.remove(list, end - size, size);
+  }
+
+  private remove(list: number, start: number, count: number): boolean {
+    const candidate = this.input.without(list, start, count);
+    this.isEditable ||= candidate?.hasCommands === false;
+    return candidate !== undefined && this.acceptsAny([candidate]);
+  }
+
+  private acceptsAny(candidates: Iterable<DrawnInput>): boolean {
+    const size = sizeOf(this.input);
+    for (const candidate of candidates) {
+      if (this.search.isOutOfBudget) return false;
+      const { text } = candidate;
+      // A candidate of `fc.commands` may bring back commands that were removed.
+      if (this.tried.has(text) || (candidate.hasCommands && sizeOf(candidate) > size)) continue;
+      this.tried.add(text);
+      if (!this.attempt(candidate, sizeOf(candidate) < size)) continue;
+      this.input = candidate;
+      return true;
+    }
+    return false;
+  }
+}
+
+/** The arbitrary's candidates that `shortestByStart` looks at, and the most that it returns. */
+const [scannedMax, pickedMax] = [2000, 4];
+
+/**
+ * Picks the arbitrary's own candidates that drop the end of a list, for a list that detcd may not edit, such
+ * as one of mapped values. Of those that share the same start with the input, it takes the smallest.
+ */
+function shortestByStart(input: DrawnInput): DrawnInput[] {
+  if (input.lists.length === 0) return [];
+  const [{ text }, size] = [input, sizeOf(input)];
+  const byStart = new Map<number, DrawnInput>();
+  for (const candidate of input.candidates().take(scannedMax)) {
+    if (sizeOf(candidate) >= size) continue;
+    const other = candidate.text;
+    let shared = 0;
+    while (shared < other.length && other[shared] === text[shared]) shared++;
+    // An arbitrary lists its simplest candidates first.
+    byStart.getOrInsert(shared, candidate);
+  }
+  const bySize = [...byStart.values()].sort((a, b) => sizeOf(a) - sizeOf(b));
+  const stride = Math.ceil(bySize.length / pickedMax);
+  return bySize.filter((_, at) => at % stride === stride >> 1);
+}
 
 /**
  * Simplifies the input. Run it before single operations are removed: the remaining operations are identified
@@ -30,64 +133,70 @@ export function shrinkInput(
   request: RunRequest,
   { movesFaults }: { movesFaults: boolean },
 ): void {
-  const { input: arbitrary } = request.scenario;
-  if (arbitrary === undefined || search.doFaultsFollowInput) return;
-  const seedStream = rootStream(worldSeedOf(request));
-  let hasShrunk = true;
-  while (hasShrunk) {
-    const input = DrawnInput.draw(arbitrary, seedStream, search.current.inputPath);
-    const shiftsNs = movesFaults ? faultShiftsNs(search) : [];
-    // The first simpler run that still fails becomes `search.current`, from which the next round starts.
-    const acceptedPosition = search.attemptFirst(casesWithSimplerInput(search.current, input, shiftsNs));
-    hasShrunk = acceptedPosition !== null;
-  }
+  if (request.scenario.input === undefined || search.doFaultsFollowInput) return;
+  new InputShrinker(search, request, ({ path: inputPath }, isSmaller) => {
+    const { current } = search;
+    // An input with fewer values takes less time, so it is also tried with the faults moved earlier.
+    const cases = [0, ...(movesFaults && isSmaller ? faultShiftsNs(search) : [])].map((byNs) => ({
+      ...current,
+      inputPath,
+      faultSchedule: current.faultSchedule.map((each) => ({ ...each, atNs: Math.max(0, each.atNs - byNs) })),
+    }));
+    return search.attemptFirst(cases) !== null;
+  }).run();
 }
 
 /** Whether the scenario's fault script reads the input of the failing run. That takes a run. */
-export function doesScriptReadInput({ history: [original] }: Search, request: RunRequest): boolean {
+export function doesScriptReadInput(search: Search, request: RunRequest): boolean {
   const { input, nemesis } = request.scenario;
-  if (input === undefined || typeof nemesis !== 'function' || original === undefined) return false;
+  if (input === undefined || typeof nemesis !== 'function') return false;
+  let opened: Run | undefined;
+  const { file } = playScript(search, request, search.current.inputPath, (run) => (opened = run));
   // A script that has thrown may have read the input.
-  return playScript(request, original)?.hasReadInput ?? true;
+  return file === undefined || opened?.hasNemesisReadInput === true;
 }
 
 /**
- * Simplifies an input that the fault script reads, by running the script again. Returns whether that has
- * replaced the current case, whose faults are then not shrunk yet.
+ * Simplifies an input that the fault script reads, by running the script again. The current case then has
+ * the script's faults for its input. Returns whether the input lists those faults, so that an edit of them
+ * would contradict it. That is assumed if the script injects at most one fault for the simplest input.
  */
 export function shrinkInputOfScript(search: Search, request: RunRequest): boolean {
-  const { input: arbitrary } = request.scenario;
-  const [original] = search.history;
-  if (arbitrary === undefined || original === undefined) return false;
-  const seedStream = rootStream(worldSeedOf(request));
-  function* simplerCases(base: RunCase): Generator<RunCase> {
-    const input = DrawnInput.draw(arbitrary as InputArbitrary, seedStream, search.current.inputPath);
-    for (const { path: inputPath } of input.candidates()) {
-      const played = playScript(request, { ...base, inputPath });
-      if (played !== null) yield { ...base, inputPath, faultSchedule: played.faultSchedule };
-    }
-  }
-  let hasShrunk = false;
-  while (search.attemptFirst(simplerCases(original)) !== null) hasShrunk = true;
-  return hasShrunk;
+  const [original] = search.history as [RunCase];
+  new InputShrinker(search, request, ({ path: inputPath }) => {
+    const { outcome } = playScript(search, request, inputPath);
+    const { faultSchedule } = outcome;
+    const fails = findViolation(outcome, search.target) !== undefined;
+    return fails && search.attempt({ ...original, inputPath, faultSchedule });
+  }).run();
+  const { scenario } = request;
+  const { inputPath } = withSimplestInput(search.current, request) ?? search.current;
+  const { faultSchedule } = playScript(search, request, inputPath).outcome;
+  const links = { ...defaultLinks, ...scenario.links };
+  const faults = faultSchedule.filter((each) => isFault(each, faultsOf(scenario), links));
+  const listsFaults = new Set(faults.map(({ atNs }) => atNs)).size <= 1;
+  if (listsFaults && search.current.inputPath === original.inputPath) search.attempt(original);
+  return listsFaults;
 }
 
-/** Runs a case's fault phase with the scenario's script in place of its faults. Null if the script throws. */
+/** Runs the original case with another input, and with the scenario's script in place of its faults. */
 function playScript(
+  search: Search,
   request: RunRequest,
-  runCase: RunCase,
-): { faultSchedule: RunCase['faultSchedule']; hasReadInput: boolean } | null {
-  const { faultSchedule: _, ...scripted } = requestOfCase(request, runCase);
-  const run = openRun(scripted);
-  try {
-    run.runUntil(Infinity);
-    return { faultSchedule: run.faultSchedule, hasReadInput: run.hasNemesisReadInput };
-  } catch (error) {
-    if (error instanceof UsageError || error instanceof ScenarioCodeError) return null;
-    throw error;
-  } finally {
-    run.dispose();
-  }
+  inputPath: RunCase['inputPath'] = [],
+  onOpen: (run: Run) => void = () => undefined,
+): Replay {
+  const [original] = search.history as [RunCase];
+  const { draftRecoveryMs, replays } = search;
+  const scripted = {
+    ...original,
+    inputPath,
+    faultSchedule: undefined,
+    ...(draftRecoveryMs && { draftRecoveryMs }),
+  };
+  const replay = simulate(request, scripted, replays.eventsMaxOf(original), { onOpen });
+  search.charge(replay.outcome.work);
+  return replay;
 }
 
 const depthMax = 1000;
@@ -110,31 +219,6 @@ export function withSimplestInput(runCase: RunCase, request: RunRequest): RunCas
 }
 
 /**
- * Yields a case for each simpler input. An input with fewer values takes less time, so it is also tried with
- * the faults moved earlier by each of `shiftsNs`.
- */
-function* casesWithSimplerInput(
-  current: RunCase,
-  input: DrawnInput,
-  shiftsNs: readonly number[],
-): Generator<RunCase> {
-  const size = countValues(input.copy());
-  for (const candidate of input.candidates()) {
-    const simpler = { ...current, inputPath: candidate.path };
-    yield simpler;
-    const hasFewerValues = countValues(candidate.copy()) < size;
-    if (!hasFewerValues) continue;
-    for (const byNs of shiftsNs) {
-      const faultSchedule = current.faultSchedule.map((each) => ({
-        ...each,
-        atNs: Math.max(0, each.atNs - byNs),
-      }));
-      yield { ...simpler, faultSchedule };
-    }
-  }
-}
-
-/**
  * Returns the amounts by which to try moving the faults earlier. The bug probably needs the operation just
  * before or just after the first fault. An input without the earlier operations moves that one to the start,
  * so the faults must move as far.
@@ -152,6 +236,10 @@ function faultShiftsNs({ current, file }: Search): number[] {
   const beforeNs = times.findLast((atNs) => atNs < fault.atNs) ?? firstNs;
   return [afterNs - firstNs, beforeNs - firstNs].filter((byNs) => byNs > 0);
 }
+
+const countItems = ({ lists }: DrawnInput): number => lists.reduce((sum, { items }) => sum + items.length, 0);
+
+const sizeOf = (input: DrawnInput): number => countValues(input.copy(() => null));
 
 /** Measures the size of nested data: each container and each primitive counts as one. */
 function countValues(data: unknown): number {

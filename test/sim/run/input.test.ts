@@ -131,3 +131,60 @@ it('a shrunk input has the faults that a script injects for it', { tags: 'slow' 
   expect(shrunk.steps[0]).toBe('input  [2]');
   expect(shrunk.faultSchedule.filter(({ kind }) => kind === 'kill')).toMatchObject([{ member: 2 }]);
 });
+
+/** A client logs each item of `items`, and fails at the second 7. */
+function shrinkSevens<Input>(input: fc.Arbitrary<Input>, items: (input: Input) => Iterable<{ n: number }>) {
+  const counting = scenario({
+    machines: { api: httpStub() },
+    input,
+    clients: 1,
+    durationMs: 1000,
+    recoveryMs: 100,
+    nemesis: { faults: [] },
+    *workload(client) {
+      let sevens = 0;
+      for (const { n } of items(client.input)) {
+        yield* client.fetch('http://api/');
+        if (n >= 7) expect(++sevens).toBe(1);
+      }
+    },
+  });
+  const failed = Iterator.from(Array(20).keys())
+    .map((seed) => run(counting, { seed }))
+    .find(({ passed }) => !passed);
+  if (failed === undefined) return expect.unreachable('no seed drew two sevens');
+  return shrink(failed).steps[0];
+}
+
+class Add {
+  readonly n: number;
+  constructor(n: number) {
+    this.n = n;
+  }
+  check = (): boolean => true;
+  run(): void {}
+  toString(): string {
+    return `add(${this.n})`;
+  }
+}
+
+it('a list shrinks to the items that matter, however it was drawn', { tags: 'slow' }, () => {
+  const sizes = { minLength: 1, maxLength: 30, size: 'max' } as const;
+  const [plain, mapped] = [fc.record({ n: fc.nat(9) }), fc.nat(9).map((n) => ({ n }))];
+  const commands = fc.commands([fc.nat(9).map((n) => new Add(n))], { maxCommands: 30, size: 'max' });
+  expect(shrinkSevens(fc.array(plain, sizes), (all) => all)).toBe('input  [{"n": 7}, {"n": 7}]');
+  expect(shrinkSevens(fc.array(mapped, { ...sizes, minLength: 0 }), (all) => all)).toBe(
+    'input  [{"n": 7}, {"n": 7}]',
+  );
+  expect(shrinkSevens(fc.record({ all: commands, n: fc.nat() }), ({ all }) => all as Iterable<Add>)).toBe(
+    'input  {"all": ["add(7)", "add(7)"], "n": 0}',
+  );
+});
+
+it('a removal replays from its path, and never leaves the values of the arbitrary', () => {
+  const arbitrary = fc.tuple(fc.array(fc.nat(), { minLength: 2, maxLength: 50, size: 'max' }), fc.nat());
+  const input = draw(arbitrary, 1);
+  const [list, other] = input.copy() as [number[], number];
+  expect(draw(arbitrary, 1, input.without(1, 2, 99)?.path).copy()).toEqual([list.slice(0, 2), other]);
+  expect([input.without(1, 1, 99), input.without(0, 1, 1)]).toEqual([undefined, undefined]);
+});
