@@ -26,6 +26,8 @@ const unitsFor = {
   simplifying: 1,
   /** The same for a scenario with an `input`, whose simplest value is a part of the finding. */
   simplifyingInput: 10,
+  /** Simplifying an input that the fault script reads. These runs keep the scenario's whole length. */
+  replayingScript: 5,
   /** Removing each remaining fault once more, in a full run. */
   confirmingFaults: 4,
   /** The search for a passing run, and the run without faults. The unit is the shown run. */

@@ -7,8 +7,8 @@
  * candidates: `[2, 0]` is the first candidate of the third candidate. A trace records only the path.
  *
  * fast-check drops the start of a list first, which moves everything after it in time. So a path can also
- * remove any items of a list. That step is three numbers: `removalMark` plus the list's position in `listsIn`,
- * the first item, and the number of items.
+ * remove any items of a list. That step is three numbers: `removalMark` plus the list's position in
+ * `listsIn`, the first item, and the number of items.
  *
  * fast-check is the user's dependency, so nothing here imports it. The arbitrary is used through its public
  * methods, and draws from one of the world's random streams.

@@ -219,6 +219,8 @@ export class Search {
   private parallel: ParallelRunner | undefined;
   private readonly attempts: number;
   private work = 0;
+  /** The run that `attemptPlayed` was last given. */
+  private played: { readonly key: string; readonly result: CandidateResult } | undefined;
   private workMax: number;
   /** The last verified case, and the value of `work` at that time. */
   private verified: FailingCase & { readonly work: number };
@@ -264,9 +266,10 @@ export class Search {
     if (this.options.stopsEarly === true && purpose === 'simplifying') this.markGain();
   }
 
-  /** Charges a run that the caller has made to the budget. */
-  charge(work: number): void {
-    this.work += work;
+  /** Like `attempt`, for a candidate that the caller has just run, with the search's `draftRecoveryMs`. */
+  attemptPlayed(candidate: RunCase, replay: Replay): boolean {
+    this.played = { key: caseKey(this.drafted(candidate)), result: candidateResultOf(replay, this.target) };
+    return this.attempt(candidate);
   }
 
   private markGain(): void {
@@ -400,7 +403,9 @@ export class Search {
    * this thread must run it, the workers start on `casesToPrefetch` meanwhile.
    */
   private run(candidate: RunCase, casesToPrefetch: readonly RunCase[] = []): CandidateResult {
-    const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, casesToPrefetch);
+    const played = this.played?.key === caseKey(candidate) ? this.played.result : undefined;
+    const result =
+      played ?? this.parallel?.take(candidate) ?? this.runInThisThread(candidate, casesToPrefetch);
     this.replays.remember(candidate, result.outcome);
     const { isTooLong, work } = result.outcome;
     // The shrinker reports this count, because an abandoned run may hide a smaller failure.

@@ -237,7 +237,7 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
   // This comes second, because a stored failure needs few faults for the seed's own input.
   search.doFaultsFollowInput = doesScriptReadInput(search, request);
   if (search.doFaultsFollowInput && !(keepsTime && failsWithSimplestInput(search, request))) {
-    search.spendOn('simplifyingInput');
+    search.spendOn('replayingScript');
     search.pass = 'input';
     const { current } = search;
     search.keepsFaults = shrinkInputOfScript(search, request);

@@ -21,7 +21,7 @@ import { DrawnInput, type InputArbitrary } from '../../run/workload/input.ts';
 import { rootStream } from '../../run/world/world.ts';
 import { defaultLinks } from '../../world/network.ts';
 import { type Replay, type RunCase, simulate } from '../replays.ts';
-import { findViolation, type Search } from './candidates.ts';
+import type { Search } from './candidates.ts';
 import { bisect } from './removal.ts';
 import { workloadCalls } from './shrunk_steps.ts';
 
@@ -164,10 +164,11 @@ export function doesScriptReadInput(search: Search, request: RunRequest): boolea
 export function shrinkInputOfScript(search: Search, request: RunRequest): boolean {
   const [original] = search.history as [RunCase];
   new InputShrinker(search, request, ({ path: inputPath }) => {
-    const { outcome } = playScript(search, request, inputPath);
-    const { faultSchedule } = outcome;
-    const fails = findViolation(outcome, search.target) !== undefined;
-    return fails && search.attempt({ ...original, inputPath, faultSchedule });
+    const replay = playScript(search, request, inputPath);
+    return search.attemptPlayed(
+      { ...original, inputPath, faultSchedule: replay.outcome.faultSchedule },
+      replay,
+    );
   }).run();
   const { scenario } = request;
   const { inputPath } = withSimplestInput(search.current, request) ?? search.current;
@@ -194,9 +195,7 @@ function playScript(
     faultSchedule: undefined,
     ...(draftRecoveryMs && { draftRecoveryMs }),
   };
-  const replay = simulate(request, scripted, replays.eventsMaxOf(original), { onOpen });
-  search.charge(replay.outcome.work);
-  return replay;
+  return simulate(request, scripted, replays.eventsMaxOf(original), { onOpen });
 }
 
 const depthMax = 1000;

@@ -6,7 +6,9 @@
  *     c2                   lease expires   lock, read, write
  *
  * A pause begins when the client handles a successful response, because the holder of a lock is usually the
- * client that gets work done. A run in which no client holds a lease is not affected.
+ * client that gets work done. It ends once other clients have written after the TTL. A fixed time would
+ * seldom do, because other faults delay both the expiry and the takeover. A run in which no client holds a
+ * lease is not affected.
  */
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
@@ -21,6 +23,8 @@ import type { ClientActor } from '../clients/client_actor.ts';
 
 /** The default TTL of clientv3's sessions. Waiting for a longer lease would take most of a test's time. */
 const ttlMsMax = 60_000;
+/** The longest wait for other clients' writes after the TTL. It allows for an election or two. */
+const takeoverMsMax = 6000;
 
 /** Returns the strategy's row. It obeys the options of the default nemesis. */
 export function leaseStrategy(
@@ -31,6 +35,7 @@ export function leaseStrategy(
   const { random, internals } = nemesis;
   const { all } = targetsOf(nemesis, { machines: clients.map(({ name }) => name), ...options });
   const targets = clients.filter(({ endpoint }) => all.includes(endpoint));
+  const everyClient = clients.map(({ endpoint }) => endpoint);
   const ttlMsOf = (machine: number): number =>
     targets.find(({ endpoint }) => endpoint === machine)?.heldTtlMs ?? Infinity;
   const untilHolderWorks = () =>
@@ -46,15 +51,19 @@ export function leaseStrategy(
       if (!isFirst || random.chance(1, 2)) yield* nemesis.sleepBetween(1, 2000);
       const boundary = yield* untilHolderWorks();
       if (boundary === null) return;
-      // The leader takes up to 500 ms to notice the expiry, and then another client needs time to work.
-      const pauseMs = ttlMsOf(boundary.machine) + random.between(1000, 3000);
-      const neededMs = pauseMs + 1000;
-      if (nemesis.nowNs + neededMs * nsPerMs > internals.faultsEndNs) {
-        if (!isFirst) return;
+      const ttlMs = ttlMsOf(boundary.machine);
+      const neededMs = ttlMs + takeoverMsMax + 1000;
+      if (isFirst && nemesis.nowNs + neededMs * nsPerMs > internals.faultsEndNs)
         nemesis.extendFaults(neededMs);
-      }
       nemesis.pause(boundary.machine);
-      yield* nemesis.sleep(pauseMs);
+      // The leader takes up to 500 ms to notice the expiry.
+      yield* nemesis.sleep(ttlMs + 500);
+      let writes = random.between(2, 4);
+      const where = (): boolean => --writes === 0;
+      yield* nemesis.untilBoundary(
+        { machine: everyClient, kind: 'receive', text: /^(?:put|txn)$/, where },
+        takeoverMsMax,
+      );
       nemesis.resume(boundary.machine);
     }
   }
