@@ -1,5 +1,5 @@
 /**
- * `detcd/etcd`: the etcd scenario catalogue, workloads, byte-string helpers and the recipes described in
+ * `detcd/etcd`: the etcd scenario catalogue, workloads, helpers for keys and the recipes described in
  * docs/reference/recipes.md.
  */
 export type { Workload, WorkloadClient } from '../sim/services/etcd/workload/scenario.ts';
@@ -35,7 +35,14 @@ export {
 export { checkUndisturbed, undisturbed } from './workloads/undisturbed.ts';
 export { type SteadyWritesOptions, steadyWrites } from './workloads/steady_writes.ts';
 export { type Role, roles } from './workloads/traffic.ts';
-export { bytes, endOfKeys, prefixEnd, prefixRange, text } from '../core/client/keys.ts';
+export { endOfKeys } from '../core/client/keys.ts';
+export {
+  bytes,
+  prefixEnd,
+  prefixRange,
+  text,
+  type TextClient,
+} from '../sim/services/etcd/workload/text_client.ts';
 export type { ByteString } from '../core/base/bytes.ts';
 export type { EtcdClient, Outcome, Task } from '../core/client/api.ts';
 export type { RecipeResult } from '../core/client/recipes/attempt.ts';

@@ -17,9 +17,12 @@ import { upstreamUpgrade } from './upstream/upgrade.ts';
 import { withOrigin } from '../sim/run/scenario/origin.ts';
 import type { EtcdScenario } from '../sim/services/etcd/service.ts';
 
-/** Marks scenarios as built in, so that the loader recognizes them without a lookup by name. */
+/**
+ * Marks scenarios as built in, so that the loader recognizes them without a lookup by name. They share
+ * workloads that read `client.over`, so only those that set `windDownMs` get time to finish.
+ */
 function builtIn<Given extends CompleteScenario>(scenarios: readonly Given[]): readonly Given[] {
-  return scenarios.map((scenario) => withOrigin(scenario, {}));
+  return scenarios.map((scenario) => withOrigin({ windDownMs: 0, ...scenario }, {}));
 }
 
 /**

@@ -5,12 +5,14 @@
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
+import { printError } from '../../core/host/printing.ts';
 import { studies } from '../../scenarios/catalogue.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { namesFile } from '../../sim/load/loader.ts';
 import { UnknownParameter, withParameter } from '../../sim/load/parameters.ts';
 import { namesTestFile } from '../../sim/load/test_file.ts';
+import { seedsNeeded } from '../../sim/trace/summary/comparison.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { integer, knownFailuresOption, type RunFlags, runOptions, sharedOption } from '../shared/flags.ts';
 import { loader, withAllTests } from '../shared/run_selection.ts';
@@ -67,11 +69,29 @@ function compare(names: string[], flags: SwarmFlags & { readonly vary?: Variatio
   const first = resultsPath('results.jsonl', flags, 'runs', 'compare');
   if (flags.out !== undefined && existsSync(first))
     throw new UsageError(`--out: ${flags.out} already has results. Choose another folder.`);
+  warnOfTooFewSeeds(variants, flags.seeds as number);
   const fileOf = (index: number): string =>
     index === 0 ? first : join(dirname(first), `results-${index + 1}.jsonl`);
   return runSwarm(
     swarms.map((swarm, index) => ({ ...swarm, file: fileOf(index) })),
     flags,
+  );
+}
+
+/** The figures of a `Measurement`, which a scenario without `metrics` reports. */
+const defaultMetricCount = 6;
+/** Only a run shows how many `metrics` a scenario has. Ten seeds of two variants cover this many. */
+const ownMetricsMax = 25;
+
+function warnOfTooFewSeeds(variants: readonly Variant[], seeds: number): void {
+  const hasOwn = variants.some(({ address }) => loader.load(address).metrics !== undefined);
+  const metrics = hasOwn ? ownMetricsMax : defaultMetricCount;
+  const needed = seedsNeeded(metrics, variants.length);
+  if (seeds >= needed) return;
+  let covered = 0;
+  while (seedsNeeded(covered + 1, variants.length) <= seeds) covered++;
+  printError(
+    `Use --seeds ${needed} to tell a difference among ${hasOwn ? 'up to ' : ''}${metrics} metrics. --seeds ${seeds} is ${covered === 0 ? 'too few for any' : `enough for only ${covered}`}.\n`,
   );
 }
 

@@ -6,7 +6,7 @@ import { AssertionError } from './assert.ts';
  * and leaves through UTF-8.
  */
 declare const byteStringBrand: unique symbol;
-/** An etcd key or value: a string with one byte per character. Convert with `bytes` and `text`. */
+/** An etcd key or value. Workloads and properties get it as text. A member has one byte per character. */
 export type ByteString = string & { readonly [byteStringBrand]: true };
 
 export const emptyBytes = new Uint8Array(0);
@@ -57,14 +57,37 @@ function encodeCodePoint(codePoint: number): string {
 
 /** Decodes UTF-8 for display. The conversion is lossy: a malformed byte becomes U+FFFD. */
 export function toText(bytes: ByteString): string {
-  if (isAscii(bytes)) return bytes;
+  return isAscii(bytes) ? bytes : decode(bytes, false);
+}
+
+/** Valid UTF-8 encodes no surrogate, so this plus a byte can stand for a malformed byte (as in PEP 383). */
+const escapeBase = 0xdc00;
+
+/** Decodes UTF-8 without loss: a malformed byte becomes U+DC00 plus that byte. */
+export function toExactText(bytes: ByteString): string {
+  return isAscii(bytes) ? bytes : decode(bytes, true);
+}
+
+/** The inverse of `toExactText`. */
+export function fromExactText(text: string): ByteString {
+  if (isAscii(text)) return text as ByteString;
+  const out = new StringBuilder();
+  for (const character of text) {
+    const point = character.codePointAt(0) ?? 0xfffd;
+    const byte = point - escapeBase;
+    out.add(byte >= 0x80 && byte <= 0xff ? String.fromCharCode(byte) : encodeCodePoint(point));
+  }
+  return out.finish() as ByteString;
+}
+
+function decode(bytes: ByteString, isExact: boolean): string {
   const out = new StringBuilder();
   let at = 0;
   while (at < bytes.length) {
     const first = bytes.charCodeAt(at);
     const length = first < 0x80 ? 1 : first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : first >= 0xc2 ? 2 : 0;
     const point = length === 0 ? -1 : decodeCodePoint(bytes, at, first, length);
-    out.add(point < 0 ? '\ufffd' : String.fromCodePoint(point));
+    out.add(String.fromCodePoint(point >= 0 ? point : isExact ? escapeBase + first : 0xfffd));
     at += point < 0 ? 1 : length;
   }
   return out.finish();

@@ -12,7 +12,8 @@ export const endOfKeys = '\0' as ByteString;
 export function prefixEnd(prefix: ByteString): ByteString {
   for (let length = prefix.length; length > 0; length--) {
     const last = prefix.charCodeAt(length - 1);
-    if (last < 0xff) return (prefix.slice(0, length - 1) + String.fromCharCode(last + 1)) as ByteString;
+    // In a workload, the recipes run on text, whose characters may be greater.
+    if (last !== 0xff) return (prefix.slice(0, length - 1) + String.fromCharCode(last + 1)) as ByteString;
   }
   return endOfKeys;
 }

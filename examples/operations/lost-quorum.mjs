@@ -1,9 +1,9 @@
 // Two of three members are gone for good. What does each way back lose?
 import { etcd, scenario } from 'detcd';
-import { bytes, roles, steadyWrites } from 'detcd/etcd';
+import { roles, steadyWrites } from 'detcd/etcd';
 
 function* watcher(client) {
-  const watch = yield* client.etcd.watch({ key: bytes('key2') });
+  const watch = yield* client.etcd.watch({ key: 'key2' });
   while ((yield* watch.next(60_000))?.kind === 'events');
 }
 

@@ -31,6 +31,7 @@ import {
   type AnyRequestOptions,
   anyWatchRequest,
 } from '../../sim/services/etcd/workload/any_request.ts';
+import { byteClient } from '../../sim/services/etcd/workload/text_client.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -114,6 +115,7 @@ export function amongAnyCalls(options: TrafficOptions, workload: Workload): Work
 
 /** One client that sends random requests. */
 export class AnyCalls extends Traffic {
+  protected override readonly etcd = byteClient(this.client.etcd);
   protected compacted = 0;
   protected readonly watches: WatchHandle[] = [];
   protected mix = this.random.fork('mix').pick(mixes);

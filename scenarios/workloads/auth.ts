@@ -16,6 +16,7 @@ import {
   type PermissionChange,
 } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { anyClientRequest } from '../../sim/services/etcd/workload/any_request.ts';
+import { decoded } from '../../sim/services/etcd/workload/text_client.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -179,7 +180,7 @@ function* runRoot(client: WorkloadClient, quietMs: number): Script {
  */
 function* randomAuthChanges({ etcd, random }: WorkloadClient, target: number): Script {
   for (let count = random.between(1, 4); count > 0; count--) {
-    const request = anyClientRequest(random, { kinds: authKinds });
+    const request = decoded(anyClientRequest(random, { kinds: authKinds }));
     const isOwn =
       request.kind === 'user_change_password' && request.user_change_password.name === bytes('root');
     if (!isOwn) yield* etcd.call(request);
@@ -208,7 +209,7 @@ function* runGuest(client: WorkloadClient): Script {
       // Sometimes send the first request to a random member, which may not know the new token yet.
       const where =
         call === 0 && random.chance(1, 3) ? { endpoint: nodeId(random.between(1, client.members)) } : {};
-      yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }), where);
+      yield* etcd.call(decoded(anyClientRequest(random, { kinds: keyKinds })), where);
       yield* client.sleep(random.between(10, 60));
     }
     yield* client.sleep(random.between(5, 50));
@@ -246,7 +247,7 @@ function* runUser(client: WorkloadClient, trespass: boolean): Script {
   }
   for (let count = 1; !client.over; count++) {
     yield* client.sleep(random.between(10, 120));
-    if (random.chance(1, 4)) yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
+    if (random.chance(1, 4)) yield* etcd.call(decoded(anyClientRequest(random, { kinds: keyKinds })));
     if (random.chance(1, 8)) {
       const request = random.pick(rootOnlyRequests);
       const { status } = yield* etcd.call(request);

@@ -56,6 +56,10 @@ class TimingClient implements WorkloadClient {
     return this.client.over;
   }
 
+  isWindingDown(): boolean {
+    return this.client.isWindingDown();
+  }
+
   v2(...args: Parameters<WorkloadClient['v2']>): ReturnType<WorkloadClient['v2']> {
     return this.client.v2(...args);
   }

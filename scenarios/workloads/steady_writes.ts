@@ -32,7 +32,7 @@ export function steadyWrites(options: SteadyWritesOptions = {}): Workload {
   return function* (client) {
     const { etcd, number } = client;
     if (pinned) yield* pinToOwnMember(client);
-    for (let count = 1; !client.over; count++) {
+    for (let count = 1; !client.isWindingDown(); count++) {
       yield* etcd.put(bytes(`key${number}`), bytes(String(count).padEnd(valueBytes, '.')), { timeoutMs });
       yield* client.sleep(intervalMs);
     }

@@ -72,7 +72,7 @@ export function v2Traffic(options: V2TrafficOptions): Workload {
   return function* (client): Script {
     const { random } = client;
     let seen = { value: '', index: 1 };
-    for (let count = 0; !client.over; count++) {
+    for (let count = 0; !client.isWindingDown(); count++) {
       const member = 1 + ((client.number + Math.floor(count / operationsPerMember)) % members);
       const request = requestOf(client, `c${client.number}.${count}`, seen, options);
       const outcome = yield* client.v2(member, request);

@@ -53,6 +53,10 @@ export interface MessageDescription {
   readonly label: string;
   /** The content as text (default: none). Credentials in it are redacted if it is JSON. */
   readonly body?: string;
+  /** The keys of a store that a request names, for the viewer's `key:` filter (default: none). */
+  readonly keys?: readonly string[];
+  /** Whether a request changes nothing, for its colour in the viewer (default false). */
+  readonly isRead?: boolean;
   /** Whether it is no part of a request and its response, like a watch's event (default false). */
   readonly isOneWay?: boolean;
 }

@@ -98,7 +98,7 @@ export interface Violation extends ViolationMessage, Omit<Property, 'guarantee'>
 
 /** The optional parts of a violation. */
 export type ViolationContext = Partial<
-  Pick<Violation, 'subject' | 'location' | 'cause' | 'details' | 'operations' | 'evidence'>
+  Pick<Violation, 'subject' | 'location' | 'cause' | 'details' | 'operations' | 'evidence' | 'atNs'>
 >;
 
 /** The outcome of checking one property. */

@@ -52,6 +52,12 @@ function compare(line: string) {
   return { code, ...(JSON.parse(out) as ReturnType<typeof reportJson>) };
 }
 
+it('says how many seeds it needs', () => {
+  expect(detcd('compare leader-failover --vary members=3,5 --seeds 1 --jobs 1').err).toContain(
+    'Use --seeds 8 to tell a difference among 6 metrics. --seeds 1 is too few for any.',
+  );
+});
+
 it('compares the values of a parameter, and each run can be reproduced', () => {
   const {
     code,

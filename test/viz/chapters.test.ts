@@ -286,7 +286,7 @@ describe('the summary', () => {
   it('counts the operations, and gives an outage the time that its chapter has', () => {
     const model = failover();
     expect(describeResponse(model, outlineOf(model))).toEqual([
-      'Served: 157 of 157 (100%); nothing for 1.2 s from 3.000 s.',
+      'Served: 157 of 157 requests (100%); nothing for 1.2 s from 3.000 s.',
     ]);
   });
 
@@ -311,7 +311,7 @@ describe('the summary', () => {
   it('of a recorded history claims nothing about outages', () => {
     const lanes = threeMembers.map((lane) => (lane.id === 0 ? lane : { ...lane, kind: 'client' as const }));
     const model = runOf([...steady(0, 3000), ...call(3000, 4200), ...steady(4200, 9000)], { lanes });
-    expect(describeResponse(model, outlineOf(model))).toEqual(['Served: 157 of 157 (100%).']);
+    expect(describeResponse(model, outlineOf(model))).toEqual(['Served: 157 of 157 requests (100%).']);
   });
 
   it('measures the messages of a run without operations', () => {

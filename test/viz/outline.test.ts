@@ -70,7 +70,7 @@ describe('the outline of a pass', { tags: 'slow' }, () => {
     });
     const [incidents, served] = textOf(file).split(' served ');
     expect(incidents).not.toMatch(/outage|nothing/);
-    expect(served).toMatch(/^\d+ of \d+ \([\d.]+%\) nothing for [\d.]+ m?s from [\d.]+ s$/);
+    expect(served).toMatch(/^\d+ of \d+ requests \([\d.]+%\) nothing for [\d.]+ m?s from [\d.]+ s$/);
   });
 
   it('says that the clients waited for one follower', () => {

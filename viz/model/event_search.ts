@@ -15,7 +15,7 @@ import { type ChapterLine, chaptersOf } from './chapters.ts';
 import { searchableDetail } from './detail.ts';
 import { argumentCells, tableCells } from './event_rows.ts';
 import { groupNames, isOwn, messageChip, typeOf } from './messages.ts';
-import { keyIn } from './operations.ts';
+import { keysIn } from './operations.ts';
 import type { RunModel } from './run_model.ts';
 import { normalized, type Query, type QueryField } from './search_query.ts';
 import { inEachLanguage, plainName, translated, translatedMessage } from './text.ts';
@@ -31,6 +31,7 @@ const termPositions = kindSchemas.map((kind) => (kind.args as readonly string[])
 /** For each event kind, the position of the argument that holds an operation id, or -1 if it has none. */
 const operationPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('operation'));
 const invokeText = argument('invoke', 'text');
+const watchedText = argument('watched', 'text');
 
 /** Searches one run. It formats an event's text when a search first needs it, and keeps it. */
 export class Finder {
@@ -151,8 +152,13 @@ export class Finder {
         const events = new Set(values.map(Number));
         return (event) => events.has(event);
       }
-      case 'key':
-        return this.argumentTest(operationPositions, this.keyTest(values));
+      case 'key': {
+        const isOfOperation = this.argumentTest(operationPositions, this.keyTest(values));
+        return (event) =>
+          trace.kinds[event] === Kind.watched
+            ? matchesAny(values, keysIn(trace.text(event, watchedText)))
+            : isOfOperation(event);
+      }
       default: {
         const numbers = new Set(values.map(Number));
         return this.argumentTest(field === 'op' ? operationPositions : termPositions, (value) =>
@@ -171,15 +177,14 @@ export class Finder {
     };
   }
 
-  /** Returns a test of whether an operation's key matches. */
+  /** Returns a test of whether one of an operation's keys matches. */
   private keyTest(patterns: readonly string[]): (operation: number) => boolean {
     const { trace, operations } = this.model;
     const known = new Map<number, boolean>();
     return (id) => {
       if (!known.has(id)) {
         const event = operations.invokeEventOf(id);
-        const key = event < 0 ? null : keyIn(trace.text(event, invokeText));
-        known.set(id, key !== null && matchesAny(patterns, [key]));
+        known.set(id, event >= 0 && matchesAny(patterns, keysIn(trace.text(event, invokeText))));
       }
       return known.get(id) === true;
     };

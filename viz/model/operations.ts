@@ -240,8 +240,10 @@ export function firstEndingAfter(rows: Int32Array, endNs: Float64Array, atNs: nu
   return low;
 }
 
-/** The requests to etcd that change nothing. Any other request counts as a write. */
+/** The requests to etcd and the HTTP methods that change nothing. Any other request counts as a write. */
 const readMethods = new Set([
+  'GET',
+  'HEAD',
   'get',
   'range',
   'leaseKeepAlive',
@@ -258,8 +260,29 @@ const readMethods = new Set([
   'role_list',
 ]);
 
-export function isWrite({ method }: Pick<Operation, 'method'>): boolean {
-  return !readMethods.has(method);
+/** Whether an operation may change data. A program's call states that it does not. */
+export function isWrite({ method, request }: Pick<Operation, 'method' | 'request'>): boolean {
+  const changes = ({ kind }: Fields): boolean => kind === 'put' || kind === 'deleteRange';
+  if (method === 'txn' && 'description' in request) return partsOf(request).some(changes);
+  return !readMethods.has(method) && request['isRead'] !== true;
+}
+
+/** Returns a request, and the comparisons and requests of a txn, at any depth. */
+function partsOf(request: Fields): Fields[] {
+  const nested = Object.values(request).flatMap((value): unknown[] => (Array.isArray(value) ? value : []));
+  return [
+    request,
+    ...nested.flatMap((each) => (typeof each === 'object' && each ? partsOf(each as Fields) : [])),
+  ];
+}
+
+/** Returns the keys that the JSON of a request or of a watch's events names. */
+export function keysIn(text: string): string[] {
+  const key = keyIn(text);
+  if (key !== null) return [key];
+  return partsOf(fieldsOf(text))
+    .flatMap((part) => [part['key'], part['keys']].flat())
+    .filter((each) => typeof each === 'string');
 }
 
 /** Returns the `Operation.method` of an invoke event. */

@@ -1,12 +1,17 @@
 /**
  * A program's calls in the trace, whatever its runtime and the protocol. Each is an operation on its lane:
  *
- *     invoke   {"kind": "other", "description": "get owner"}
+ *     invoke   {"kind": "other", "description": "get owner", "keys": ["owner"], "isRead": true}
  *     return   {"description": "absent"}
  *
  * The operations of a workload's client are its history, so that client's calls are only logged.
  */
-import { type CallDescription, GrpcDecoder, grpcStatusOf } from '../../protocols/grpc.ts';
+import {
+  type CallDescription,
+  GrpcDecoder,
+  grpcStatusOf,
+  type MessageDescription,
+} from '../../protocols/grpc.ts';
 import type { HeaderList } from '../../protocols/hpack.ts';
 import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
 import { dispositionOf, isGrpcRejection } from '../../trace/summary/served.ts';
@@ -23,6 +28,9 @@ const shorten = (text: string): string => text.slice(0, descriptionLengthMax);
 /** Marks a failure as an answer, such as a 404 (see sim/trace/summary/served.ts). */
 const rejected = { isError: false };
 
+/** The data that a request reads or writes, if its service has described it. */
+type Access = Pick<MessageDescription, 'keys' | 'isRead'>;
+
 /** One request with its response. Only the first way in which it ends counts. */
 export class TracedCall {
   private readonly host: ProcessHost;
@@ -34,7 +42,7 @@ export class TracedCall {
   private hasEnded = false;
 
   /** Records its start. Call it inside the program's system call. */
-  constructor(host: ProcessHost, description: string, facts: CallFacts) {
+  constructor(host: ProcessHost, description: string, facts: CallFacts, { keys, isRead }: Access = {}) {
     const { world, machine } = host;
     const { trace, recorder } = world;
     const lane = machine.number;
@@ -42,7 +50,9 @@ export class TracedCall {
     this.description = description;
     if (!machine.isClient) {
       const kind = operationKindNames.indexOf('other');
-      const text = trace.string(JSON.stringify({ kind: 'other', description }));
+      const text = trace.string(
+        JSON.stringify({ kind: 'other', description, keys: keys?.map(shorten), isRead }),
+      );
       this.event = trace.add(Kind.invoke, lane, machine.cause, world.nextOperationId(), lane, kind, text);
     }
     this.onEnd = host.root.callObserver?.onCall(description, facts);
@@ -101,9 +111,14 @@ export class TracedCall {
 }
 
 /** Begins an HTTP or gRPC call, such as `GET api/orders`. */
-export function traceRequest(host: ProcessHost, request: string, facts: CallFacts = {}): TracedCall {
+export function traceRequest(
+  host: ProcessHost,
+  request: string,
+  facts: CallFacts = {},
+  access?: Access,
+): TracedCall {
   const description = shorten(request);
-  return new TracedCall(host, description, { ...facts, description });
+  return new TracedCall(host, description, { ...facts, description }, access);
 }
 
 // --- gRPC
@@ -158,7 +173,10 @@ export class TracedGrpcStream {
       const described = describeGrpc(host.world, path, request).request;
       this.isUnknown = described === undefined;
       if (described?.isOneWay === true) continue;
-      this.pending.push({ request, call: traceRequest(host, described?.label ?? path.slice(1), this.facts) });
+      this.pending.push({
+        request,
+        call: traceRequest(host, described?.label ?? path.slice(1), this.facts, described),
+      });
     }
   }
 

@@ -175,7 +175,7 @@ export class RunParts {
     this.clients =
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
-    const history = new History(world, this.clients, injector, scenario);
+    const history = new History(world, this.clients, injector, scenario, this.services);
     this.history = history;
     world.citeOperations = (items) => history.cite(items);
     const { operationKind, mayStayOpen } = scenario;

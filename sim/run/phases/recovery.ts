@@ -43,6 +43,11 @@ export function endFaults(run: RunParts): void {
   world.healedNs = world.scheduler.nowNs;
 }
 
+/** Returns the time that scripts which read `client.over` get to finish, if there is no `windDownMs`. */
+function graceMsOf({ request, clients }: RunParts): number {
+  return request.scenario.windDownMs === undefined && clients.hasReadOver?.() === true ? 10_000 : 0;
+}
+
 /**
  * Runs the world until it is back to normal, first with the workload and then without. Returns the state of
  * rule 3, or undefined if the run has not booted.
@@ -60,7 +65,7 @@ export function awaitRecovery(run: RunParts): ReturnToNormal | undefined {
   if (windDownMs === 0) liveness.awaitWithWorkload();
   normal?.awaitWithWorkload();
   if (hasBooted) run.program?.finish?.();
-  run.woundDown = run.clients.finish(windDownMs);
+  run.woundDown = run.clients.finish(windDownMs, graceMsOf(run));
   world.stopMeasuring();
   run.loadedTraffic = sampleTraffic(world);
   normal?.awaitWithoutWorkload();
@@ -95,9 +100,10 @@ function giveUpAtKnownOutage(run: RunParts): void {
   });
 }
 
-function reachServiceGoals({ request, services, recovery }: RunParts, step: RecoveryStep): void {
+function reachServiceGoals(run: RunParts, step: RecoveryStep): void {
+  const { request, services, recovery } = run;
   const { eventually = {}, windDownMs = 0 } = request.scenario;
-  const workloadContinues = windDownMs > 0 || Object.keys(eventually).length > 0;
+  const workloadContinues = windDownMs + graceMsOf(run) > 0 || Object.keys(eventually).length > 0;
   for (const { instance } of services) recovery.reach(instance.recoveryGoals?.(step, workloadContinues));
 }
 

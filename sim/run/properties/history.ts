@@ -1,7 +1,8 @@
 /**
- * Gives a scenario's properties the workload's operations and the run's faults, and selects operations by the
- * filter that `history()` and `measure()` share. It builds nothing until a property reads it. An invariant
- * reads after every event, so a read costs only the operations that have changed, and those that it uses.
+ * Gives a scenario's properties the workload's operations, the other calls to its services and the run's
+ * faults. It selects operations by the filter that `history()` and `measure()` share. It builds nothing until
+ * a property reads it. An invariant reads after every event, so a read costs only the operations that have
+ * changed, and those that it uses.
  *
  * An operation is `during` a fault if it began while the fault lasted, unless it succeeded only afterwards:
  *
@@ -24,8 +25,10 @@ import { describeInvocation, type Invocation, operationLabel } from '../../trace
 import type { ViolationContext } from '../../trace/violation.ts';
 import { createNamer, type OperationNamer } from '../activity/operation_kinds.ts';
 import type { FaultInjector } from '../machines/fault_injector.ts';
-import type { HistoryEntry } from '../scenario/history_entry.ts';
+import type { HistoryEntry, ServiceOption } from '../scenario/history_entry.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
+import type { ServiceInstance } from '../scenario/service.ts';
+import type { ServiceCall } from '../scenario/service_call.ts';
 import type { ClientPool, OperationDetails } from '../workload/clients.ts';
 import { frozenCopy } from '../world/frozen_copy.ts';
 import type { OnlyNewOption, ReadCursors } from '../world/read_cursors.ts';
@@ -35,8 +38,16 @@ import { type Row, Selection } from './selection.ts';
 
 type HistorySource = Pick<ClientPool<unknown>, 'history' | 'detailsAt' | 'kinds'>;
 
+interface RecordingService {
+  readonly name: string;
+  readonly instance: Pick<ServiceInstance<unknown, unknown>, 'takeChangedCalls' | 'clients'>;
+}
+
+/** The position of an operation in `ClientPool.history`, or the latest state of a call to a service. */
+type RowSource = number | (ServiceCall & { readonly service: string });
+
 type Caller = 'history' | 'measure';
-type HistoryFilter = OperationFilter & OnlyNewOption;
+type HistoryFilter = OperationFilter & OnlyNewOption & ServiceOption;
 
 const phases = ['setup', 'faults', 'recovery', 'finalReads'] as const satisfies readonly OperationPhase[];
 /** The events that can begin or end a fault. */
@@ -51,8 +62,14 @@ export class History {
   private readonly clients: HistorySource;
   private readonly injector: FaultInjector;
   private readonly scenario: CompleteScenario;
-  /** In the order of `ClientPool.history`. A row's `version` lists the facts that can change. */
-  private readonly rows: (Row & { readonly version: string })[] = [];
+  private readonly services: readonly RecordingService[];
+  /** In the order of their starts. A row's `version` lists the facts of an operation that can change. */
+  private readonly rows: (Row & { readonly version?: string; readonly call?: ServiceCall })[] = [];
+  private readonly sources: RowSource[] = [];
+  /** By the id of a call to a service: its position. */
+  private readonly positions = new Map<number, number>();
+  private operationCount = 0;
+  private workloadStartNs = 0;
   /** The position of each row that was added or replaced, in that order. */
   private readonly changes: number[] = [];
   /** The positions of the rows that may change. */
@@ -70,7 +87,14 @@ export class History {
   private areRowsStale = true;
   private lastChangedId: number | undefined;
 
-  constructor(world: World, clients: HistorySource, injector: FaultInjector, scenario: CompleteScenario) {
+  constructor(
+    world: World,
+    clients: HistorySource,
+    injector: FaultInjector,
+    scenario: CompleteScenario,
+    services: readonly RecordingService[] = [],
+  ) {
+    this.services = services.filter(({ instance }) => instance.takeChangedCalls !== undefined);
     this.world = world;
     this.clients = clients;
     this.injector = injector;
@@ -113,7 +137,7 @@ export class History {
     this.checkFilter(filter, caller);
     const rows = this.currentRows();
     const { kind, client, phase, machine, during, fromMs = 0, toMs = Infinity } = filter;
-    const key = JSON.stringify([kind, client, phase, machine]);
+    const key = JSON.stringify([kind, client, phase, machine, filter.service]);
     const selection = this.selections.getOrInsertComputed(key, () => this.createSelection(filter, caller));
     const faults = this.faultsOf(filter);
     const isInTime = (entry: HistoryEntry): boolean =>
@@ -137,11 +161,16 @@ export class History {
     return selection.between(Math.max(fromMs, firstMs), Math.min(toMs, lastMs)).filter(isInTime);
   }
 
-  private createSelection({ kind, client, phase, machine }: OperationFilter, caller: Caller): Selection {
+  private createSelection(
+    { kind, client, phase, machine, service }: HistoryFilter,
+    caller: Caller,
+  ): Selection {
+    const hasClients = this.world.sizes.clients > 0;
     const machines = machine === undefined ? undefined : this.machinesOf(machine, caller);
     return new Selection(
-      ({ entry, kinds }) =>
-        (kind === undefined || kinds.includes(kind)) &&
+      ({ entry, kinds, ...row }) =>
+        (service === undefined ? row.isOfWorkload || !hasClients : row.service === service) &&
+        (kind === undefined ? !row.isStream : kinds.includes(kind)) &&
         (client ?? entry.client) === entry.client &&
         (phase ?? entry.phase) === entry.phase &&
         (machines === undefined || machines.some((name) => name === entry.machine)),
@@ -149,11 +178,16 @@ export class History {
   }
 
   /** Throws UsageError if the argument of `caller` is no valid filter. */
-  checkFilter(filter: OperationFilter, caller: Caller): void {
+  checkFilter(filter: HistoryFilter, caller: Caller): void {
     checkInput((this.filterSchemas ??= filterSchemasOf(this.world.sizes))[caller], filter, `${caller}()`);
     const { during, fromMs = 0, toMs = Infinity } = filter;
     if (fromMs >= toMs)
       throw new UsageError(`${caller}(${literal(filter)}): expected \`toMs\` to be later than \`fromMs\`.`);
+    const names = this.services.map(({ name }) => name);
+    if (filter.service !== undefined && !names.includes(filter.service))
+      throw new UsageError(
+        `history(): \`service\` has "${filter.service}", which is not the name of an etcd() in \`machines\`. ${names.length === 0 ? 'Remove it.' : `Use ${names.join(' or ')}.`}`,
+      );
     if (typeof during !== 'string') return;
     const ofServices = this.injector.faults.all.filter(
       (each) => !genericFaults.some(({ kind }) => kind === each.kind),
@@ -176,7 +210,11 @@ export class History {
 
   /** Returns the kinds that select each operation, by its id. */
   kinds(): Map<number, readonly string[]> {
-    return new Map(this.currentRows().map(({ entry, kinds }) => [entry.id, kinds]));
+    return new Map(
+      this.currentRows()
+        .filter(({ isOfWorkload, isStream }) => isOfWorkload && !isStream)
+        .map(({ entry, kinds }) => [entry.id, kinds]),
+    );
   }
 
   /** Whether `operationKind` says that an operation need not succeed. */
@@ -188,16 +226,21 @@ export class History {
   /** Returns the evidence of a failure that cites these items, or undefined if none is an operation. */
   cite(items: readonly unknown[]): ViolationContext | undefined {
     const cited = items.filter((item): item is HistoryEntry => this.handedOut.has(item as object));
-    const operations = cited.slice(0, citedMax).map(({ id }) => id);
-    if (operations.length === 0) return undefined;
-    const evidence = operations.flatMap((id) => this.events.get(id) ?? []).sort((a, b) => a - b);
-    return { operations, evidence };
+    const ids = cited.slice(0, citedMax).map(({ id }) => id);
+    if (ids.length === 0) return undefined;
+    const evidence = ids.flatMap((id) => this.events.get(id) ?? []).sort((a, b) => a - b);
+    // A watch is no operation of the trace. Its event, like that of a program's call, dates only its start.
+    const atNs = ids.some((id) => this.positions.has(id)) ? this.world.scheduler.nowNs : undefined;
+    return { operations: ids.filter((id) => id >= 0), evidence, ...(atNs !== undefined && { atNs }) };
   }
 
   /** Says what a filter could have selected, for a property that has selected nothing. */
   describeContents(): StructuredMessage {
-    const entries = this.currentRows().map(({ entry }) => entry);
-    return msg(
+    const rows = this.currentRows();
+    const hasClients = this.world.sizes.clients > 0;
+    const entries = rows.filter(({ isOfWorkload }) => isOfWorkload || !hasClients).map(({ entry }) => entry);
+    const service = rows.find(({ isOfWorkload }) => hasClients && !isOfWorkload)?.service;
+    const contents = msg(
       'reads/history-contents',
       'the history has the kinds [{kinds}] on the machines [{machines}], and the faults are [{families}]. `during` leaves out an operation that succeeds only after the fault',
       {
@@ -206,6 +249,13 @@ export class History {
         families: [...new Set(this.faults.map(({ family }) => family))],
       },
     );
+    return service === undefined
+      ? contents
+      : msg(
+          'reads/history-programs',
+          "{contents}. To select the programs' calls too, add `service: '{service}'`",
+          { contents, service },
+        );
   }
 
   private machinesOf(machine: string | number, caller: string): string[] {
@@ -241,7 +291,11 @@ export class History {
 
   private currentRows(): readonly Row[] {
     this.catchUp();
-    if (!this.areRowsStale) return this.rows;
+    const calls = this.services.flatMap(({ name, instance }) =>
+      (instance.takeChangedCalls?.() ?? []).map((call) => ({ ...call, service: name })),
+    );
+    if (!this.areRowsStale && calls.length === 0 && this.workloadStartNs === this.world.measured.fromNs)
+      return this.rows;
     this.areRowsStale = false;
     const { world, clients, pending } = this;
     const operations = clients.history();
@@ -251,12 +305,23 @@ export class History {
       this.namer = { name: createNamer(operations, this.scenario, world), sampleSize: operations.length };
       for (const position of this.rows.keys()) pending.add(position);
     }
+    // Until the workload started, no call was known to be part of the setup.
+    if (this.workloadStartNs !== world.measured.fromNs)
+      for (const position of this.rows.keys()) pending.add(position);
+    this.workloadStartNs = world.measured.fromNs;
+    this.addSources(operations, calls);
     const { rows, namer } = this;
+    const service = this.services.find(({ instance }) => instance.clients === clients)?.name;
     const poolKinds = clients.kinds?.();
-    for (let position = rows.length; position < operations.length; position++) pending.add(position);
     for (const position of pending) {
-      const operation = operations[position] as Operation<unknown, unknown>;
-      const details = clients.detailsAt?.(position);
+      const source = this.sources[position] as RowSource;
+      if (typeof source !== 'number') {
+        pending.delete(position);
+        if (this.updateCallRow(position, source)) this.changes.push(position);
+        continue;
+      }
+      const operation = operations[source] as Operation<unknown, unknown>;
+      const details = clients.detailsAt?.(source);
       const kinds = namer.name(operation.input, poolKinds?.get(operation.id) ?? details?.kinds);
       const phase = this.phaseOf(operation, details);
       const version = [
@@ -268,13 +333,81 @@ export class History {
       ].join();
       if (operation.returnNs !== null) pending.delete(position);
       if (rows[position]?.version === version) continue;
-      rows[position] = { entry: this.createEntry(operation, kinds, details), kinds, version };
+      rows[position] = {
+        entry: this.createEntry(operation, kinds, details),
+        kinds,
+        version,
+        service,
+        isOfWorkload: true,
+        isStream: false,
+      };
       this.changes.push(position);
     }
     return rows;
   }
 
-  private phaseOf({ callNs }: Operation<unknown, unknown>, details?: OperationDetails): OperationPhase {
+  /** Marks the changed calls as pending, and appends the new operations and calls in order. */
+  private addSources(
+    operations: readonly Operation<unknown, unknown>[],
+    calls: readonly Exclude<RowSource, number>[],
+  ): void {
+    const added: RowSource[] = [];
+    while (this.operationCount < operations.length) added.push(this.operationCount++);
+    for (const call of calls) {
+      const position = this.positions.get(call.id);
+      if (position === undefined) added.push(call);
+      else {
+        this.sources[position] = call;
+        this.pending.add(position);
+      }
+    }
+    const startOf = (source: RowSource): number =>
+      typeof source === 'number' ? (operations[source]?.callNs ?? 0) : source.callNs;
+    for (const source of added.sort((a, b) => startOf(a) - startOf(b))) {
+      if (typeof source !== 'number') this.positions.set(source.id, this.sources.length);
+      this.pending.add(this.sources.push(source) - 1);
+    }
+  }
+
+  /** Returns whether the row has changed. */
+  private updateCallRow(position: number, call: Exclude<RowSource, number>): boolean {
+    const { id, caller, kinds, request, result, server, callNs, service, isStream } = call;
+    const { lanes, sizes, measured } = this.world;
+    const phase = this.phaseOf(call, {
+      phase: call.phase ?? (callNs < measured.fromNs ? 'setup' : 'workload'),
+    });
+    const old = this.rows[position];
+    if (old?.call === call && old.entry.phase === phase) return false;
+    const lane = lanes.find(({ name }) => name === caller);
+    this.events.set(id, call.event < 0 ? [] : [call.event]);
+    const entry = this.handOut(call.label, {
+      id,
+      client: lane?.kind === 'client' ? lane.id - sizes.machines : 0,
+      caller,
+      kind: kinds[0] ?? '',
+      request,
+      ...result,
+      machine: server === 0 ? null : this.world.nameOf(server),
+      phase,
+      startMs: callNs / nsPerMs,
+      endMs: call.returnNs / nsPerMs,
+    });
+    this.rows[position] = { entry, kinds, call, service, isStream, isOfWorkload: call.phase !== undefined };
+    return true;
+  }
+
+  private handOut(label: string, facts: Omit<HistoryEntry, 'text'>): HistoryEntry {
+    const { caller, machine, status, error } = facts;
+    const text = `${caller}${machine === null ? '' : ` -> ${machine}`} ${operationLabel(label)}: ${status}${status === 'ok' ? '' : ` (${error})`}`;
+    const entry = Object.freeze({ ...facts, text }) as HistoryEntry;
+    this.handedOut.add(entry);
+    return entry;
+  }
+
+  private phaseOf(
+    { callNs }: { readonly callNs: number },
+    details?: Pick<OperationDetails, 'phase'>,
+  ): OperationPhase {
     const { phase = 'workload' } = details ?? {};
     return phase !== 'workload' ? phase : callNs < this.world.faultsEndNs ? 'faults' : 'recovery';
   }
@@ -300,9 +433,10 @@ export class History {
       outcome.status === 'ok'
         ? { status: outcome.status, response: frozenCopy(outcome.output) }
         : { status: returnNs === null ? ('pending' as const) : outcome.status, error };
-    const entry: HistoryEntry = {
+    return this.handOut(label, {
       id,
       client,
+      caller: `c${client}`,
       kind,
       request: frozenCopy(input),
       ...result,
@@ -310,10 +444,7 @@ export class History {
       phase: this.phaseOf(operation, details),
       startMs: callNs / nsPerMs,
       endMs: (returnNs ?? Infinity) / nsPerMs,
-      text: `c${client}${machine === null ? '' : ` -> ${machine}`} ${operationLabel(label)}: ${result.status}${result.status === 'ok' ? '' : ` (${error})`}`,
-    };
-    this.handedOut.add(entry);
-    return Object.freeze(entry);
+    });
   }
 }
 
@@ -327,7 +458,10 @@ function filterSchemasOf({ clients, machines }: World['sizes']): Record<Caller, 
     fromMs: aTime,
     toMs: z.union([aTime, z.literal(Infinity)]),
   });
-  return { measure: measure.partial(), history: measure.extend({ onlyNew: z.boolean() }).partial() };
+  return {
+    measure: measure.partial(),
+    history: measure.extend({ onlyNew: z.boolean(), service: z.string() }).partial(),
+  };
 }
 
 const hasDuring = (filter: OperationFilter): boolean => 'during' in Object(filter);

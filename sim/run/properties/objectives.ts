@@ -190,7 +190,8 @@ function cite(
 ): ReportedViolation {
   const distinct = [...new Map(reads.map((read) => [read.figure, read])).values()];
   const values = distinct.map(
-    ({ figure, figures, name }) => `${figure} = ${Number(figures[name].toFixed(4))}`,
+    ({ figure, figures, name }) =>
+      `${figure} = ${Number(figures[name].toFixed(4))}${name === 'availability' ? ' of the time' : ''}`,
   );
   const measured = msg('objective/missed', 'the check failed with {values}', { values });
   const hasOwnMessage = violation.subject?.kind !== 'returnedValue';

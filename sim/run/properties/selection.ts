@@ -6,6 +6,12 @@ import { LazyCopies } from '../world/lazy_copies.ts';
 export interface Row {
   readonly entry: HistoryEntry;
   readonly kinds: readonly string[];
+  /** Whether the workload made it through its client. */
+  readonly isOfWorkload: boolean;
+  /** The name of the service that it was sent to, if that service records its calls. */
+  readonly service: string | undefined;
+  /** See `ServiceCall.isStream`. */
+  readonly isStream: boolean;
 }
 
 /** The rows that a predicate accepts, in the order of their starts. */

@@ -1,12 +1,23 @@
-/** An operation of the workload, as a scenario's properties read it. */
+/** An operation of the workload or a call to a service, as a scenario's properties read it. */
 import type { OperationPhase } from '../../trace/availability.ts';
+
+/** The part of a filter of `history()` that selects the calls to a service. */
+export interface ServiceOption {
+  /**
+   * The name of an `etcd()` in `machines`. It selects the calls that programs and the workload have made to
+   * it (default: the workload's operations, or the programs' calls in a scenario without clients).
+   */
+  readonly service?: string;
+}
 
 /** The fields that every `HistoryEntry` has. */
 export interface OperationFacts<Request, OwnKind extends string> {
-  /** Unique within the run, and increasing with the start. */
+  /** Unique within the run, and increasing with the start. A watch has a negative one. */
   readonly id: number;
-  /** The number of its client, from 1. */
+  /** The number of its client, from 1. It is 0 for the call of a program on a machine. */
   readonly client: number;
+  /** The name of the client or the machine that made it, such as `c1` or `cache2`. */
+  readonly caller: string;
   /** Its name, such as `put` or `POST /orders`, or else the one that `operationKind` returns. */
   readonly kind: OwnKind;
   /** The request, as a `model` gets it. */
@@ -24,7 +35,7 @@ export interface OperationFacts<Request, OwnKind extends string> {
 }
 
 /**
- * One operation of the workload. `ok` means that it got its response. `fail` means that it certainly had no
+ * One operation of the history. `ok` means that it got its response. `fail` means that it certainly had no
  * effect, and `unknown` that it may have had one. It is `pending` if it has not ended, or if its client was
  * stopped first.
  */

@@ -9,7 +9,7 @@ import type { RunSummary } from '../../trace/run_info.ts';
 import type { PropertyReport } from '../../trace/violation.ts';
 import type { LinkParameters } from '../../world/network.ts';
 import type { Script } from '../../world/script.ts';
-import type { HistoryEntry } from './history_entry.ts';
+import type { HistoryEntry, ServiceOption } from './history_entry.ts';
 import type { Client } from '../workload/clients.ts';
 import type { InputArbitrary } from '../workload/input.ts';
 import type { OnlyNewOption } from '../world/read_cursors.ts';
@@ -41,10 +41,12 @@ export type HistoryEntryOf<Of extends Machines> = 'historyEntry' extends keyof O
   ? NonNullable<Of[keyof Of][keyof Of[keyof Of] & 'historyEntry']>
   : HistoryEntry;
 
-/** The entries of one kind, or all of them if their types do not know that kind. */
-export type EntryOfKind<Entry, Kind> = [Extract<Entry, { readonly kind: Kind }>] extends [never]
-  ? Entry
-  : Extract<Entry, { readonly kind: Kind }>;
+/** The entries of one kind, or all but the watches if their types do not know that kind. */
+export type EntryOfKind<Entry, Kind> = string extends Kind
+  ? Exclude<Entry, { readonly kind: 'watch' }>
+  : [Extract<Entry, { readonly kind: Kind }>] extends [never]
+    ? Exclude<Entry, { readonly kind: 'watch' }>
+    : Extract<Entry, { readonly kind: Kind }>;
 
 /** The nemesis with the methods that these services add. */
 export type NemesisOf<Of extends Machines> = {
@@ -170,7 +172,7 @@ export interface Scenario<
   readonly clients?: number;
   /**
    * The virtual milliseconds that the workload has to finish after the faults, once `client.over` is true
-   * (default 0: it is stopped).
+   * (default: 10,000 for generators that read `client.over`, and otherwise 0: it is stopped).
    */
   readonly windDownMs?: number;
   /** The sequential specification that the workload's history must satisfy (default: none). */
@@ -331,11 +333,12 @@ export interface RunState<Of extends Machines = Machines, Input = unknown>
    */
   readonly file: (machine: string, path: string) => string | null;
   /**
-   * Returns the clients' operations so far that match the filter, in the order of their starts. `none` shows
-   * those that it is given. They are immutable. Throws UsageError for an invalid filter.
+   * Returns the operations so far that match the filter, in the order of their starts. Only `kind: 'watch'`
+   * selects watches. `none` shows those that it is given. They are immutable. Throws UsageError for an
+   * invalid filter.
    */
   readonly history: <Kind extends string = string>(
-    filter?: OperationFilter & OnlyNewOption & { readonly kind?: Kind },
+    filter?: OperationFilter & OnlyNewOption & ServiceOption & { readonly kind?: Kind },
   ) => EntryOfKind<HistoryEntryOf<Of>, Kind>[];
   /** The faults so far, in the order of their injection. */
   readonly faults: readonly InjectedFault[];

@@ -22,6 +22,7 @@ import type { CallRules, Script } from '../../world/script.ts';
 import type { ClientPool } from '../workload/clients.ts';
 import type { FaultHooks, FaultInjector } from '../machines/fault_injector.ts';
 import type { HistoryEntry } from './history_entry.ts';
+import type { ServiceCall } from './service_call.ts';
 import type { LogRecord } from '../world/logs.ts';
 import type { Process, Runtime } from '../machines/process.ts';
 import type { SpawnedProcess, SpawnOptions } from '../machines/process_machine.ts';
@@ -325,6 +326,12 @@ export interface ServiceInstance<
    */
   damage?(): DiskDamage | null;
   /**
+   * Returns the calls for `history()` that have begun or changed since the last result. New ones are in the
+   * order of their starts.
+   * @internal
+   */
+  takeChangedCalls?(): readonly ServiceCall[];
+  /**
    * Describes the messages of a program's gRPC call, for the trace and for explanations. `path` names the
    * method, and the messages are encoded as protobuf. Returns null if it does not know the method. The labels
    * are part of the digest, so they must depend only on the arguments.
@@ -403,6 +410,7 @@ export const instanceSchema: z.ZodType = z
     checkHistory: syncFunction,
     report: syncFunction,
     damage: syncFunction,
+    takeChangedCalls: syncFunction,
     describeCall: syncFunction,
     explain: syncFunction,
     describeSend: syncFunction,

@@ -225,10 +225,10 @@ function reportOfCheck({ trace, logs }: World, failures: readonly Failure[]): Pr
     guarantee: "The scenario's final assertion holds.",
     ...(topics.length > 0 && { detail: msg('scenario/logs-read', 'log lines read: {topics}', { topics }) }),
     violations: failures.map((failure) => {
-      // A failure dates from the last event that it cites, or else from now.
+      // A failure without a time dates from the last event that it cites, or else from now.
       const lastEvent = failure.evidence?.at(-1);
       const citedNs = lastEvent === undefined ? undefined : trace.timesNs[lastEvent];
-      return { ...failure, atNs: citedNs ?? trace.nowNs };
+      return { ...failure, atNs: failure.atNs ?? citedNs ?? trace.nowNs };
     }),
   };
 }

@@ -38,7 +38,7 @@ export interface Client {
   readonly members: readonly number[];
   /** The client's own random stream. */
   readonly random: RandomStream;
-  /** True when the script should finish. Only with `windDownMs`. */
+  /** Whether the workload should end. The script then has the scenario's `windDownMs` to finish. */
   readonly over: boolean;
   /**
    * Sends a request to a process's `onRequest`. `to` is one of `members`, or any machine's name. Throws
@@ -110,8 +110,6 @@ export interface OperationDetails {
   readonly origin?: 'script' | 'generated' | 'background';
   /** See `ClientPool.kinds`. */
   readonly kinds?: readonly string[];
-  /** False if it neither reads nor changes the data that a model is about. */
-  readonly touchesData?: boolean;
 }
 
 /** Runs the workload. A service that has its own client protocol implements this. */
@@ -127,10 +125,15 @@ export interface ClientPool<ScriptClient> {
   kinds?(): ReadonlyMap<number, readonly string[]>;
   /** Starts each client's script. It is called once for each phase that the scenario has. */
   start(workload: (client: ScriptClient, number: number) => Script, phase: WorkloadPhase): void;
-  /** Ends the workload after the faults. Returns whether all scripts finished within `windDownMs`. */
-  finish(windDownMs: number): boolean;
+  /**
+   * Ends the workload after the faults. Returns whether all scripts finished within `windDownMs`. If that is
+   * 0, it waits up to `graceMs` for the scripts that have read `client.over`.
+   */
+  finish(windDownMs: number, graceMs: number): boolean;
   /** Stops the background work of a client whose script has thrown, such as its renewals of leases. */
   abort?(number: number): void;
+  /** Whether a script has read `client.over`, and so expects time to finish (default: none has). */
+  hasReadOver?(): boolean;
   /** Whether any script of the `workload` phase did more than sleep. */
   hasRequested(): boolean;
   /** The operations for the scenario's `model` and its properties, in the order of their calls. */
@@ -239,6 +242,8 @@ export class ScriptClients implements ClientPool<Client> {
   private phase: WorkloadPhase = 'workload';
   private sequence = 0;
   private isOver = false;
+  /** The numbers of the clients whose scripts have read `over`. */
+  private readonly overReaders = new Set<number>();
   private requested = false;
 
   /** `members` are the machine numbers of the primary service. */
@@ -289,7 +294,7 @@ export class ScriptClients implements ClientPool<Client> {
       .map(({ number }) => this.world.nameOf(number));
   }
 
-  finish(windDownMs: number): boolean {
+  finish(windDownMs: number, graceMs: number): boolean {
     if (this.workload === null) return false;
     const { states, world } = this;
     this.isOver = windDownMs > 0;
@@ -297,6 +302,14 @@ export class ScriptClients implements ClientPool<Client> {
     const areFinished = (): boolean => states.every(({ isFinished }) => isFinished);
     if (this.isOver && !areFinished()) world.run(world.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
     const hasWoundDown = this.isOver && areFinished();
+    const haveReturned = (): boolean =>
+      [...this.overReaders].every((number) => states[number - 1]?.isFinished);
+    if (graceMs > 0 && !haveReturned()) {
+      this.isOver = true;
+      world.run(world.scheduler.nowNs + graceMs * nsPerMs, haveReturned);
+      // The final reads may share a retry loop with the workload.
+      this.isOver = false;
+    }
     this.stoppedNs = world.scheduler.nowNs;
     for (const [i, { program }] of states.entries())
       if (program === null) this.machines[i]?.shutDown();
@@ -305,6 +318,10 @@ export class ScriptClients implements ClientPool<Client> {
     const areIdle = (): boolean => states.every(({ pending }) => pending === 0);
     if (!areIdle()) world.run(world.scheduler.nowNs + drainMs * nsPerMs, areIdle);
     return hasWoundDown;
+  }
+
+  hasReadOver(): boolean {
+    return this.overReaders.size > 0;
   }
 
   hasRequested(): boolean {
@@ -322,7 +339,10 @@ export class ScriptClients implements ClientPool<Client> {
 
   private createClient(number: number): Client {
     const { world } = this;
-    const isOver = (): boolean => this.isOver;
+    const isOver = (): boolean => {
+      this.overReaders.add(number);
+      return this.isOver;
+    };
     return {
       number,
       members: this.members.map((_, i) => i + 1),

@@ -36,7 +36,7 @@ export interface LoggedLine extends ListedEvent {
   readonly text: string;
 }
 
-/** An operation of the workload, or a program's own request or statement. `event` is its `invoke`. */
+/** An operation or a watch of the workload, or a program's own request or statement. `event` begins it. */
 export interface ListedCall extends ListedEvent {
   /** The machine that it was sent to, if that was captured. */
   readonly to?: string;
@@ -103,6 +103,11 @@ export function callsOf(run: ListedRun, period: Period = {}): ListedCall[] {
   for (let event = 0; event < trace.length; event++) {
     if (trace.kinds[event] === Kind.invoke)
       calls.set(trace.arg(event, argument('invoke', 'operation')), pendingCall(run, event));
+    if (trace.kinds[event] === Kind.watched) {
+      const id = -trace.arg(event, argument('watched', 'watch'));
+      const watch = withWatchEvent(run, event, calls.get(id));
+      if (watch !== undefined) calls.set(id, watch);
+    }
     if (trace.kinds[event] !== Kind.return) continue;
     const id = trace.arg(event, argument('return', 'operation'));
     const call = calls.get(id);
@@ -121,6 +126,30 @@ export function callsOf(run: ListedRun, period: Period = {}): ListedCall[] {
   return [...calls.values()].filter(
     (call) => isInPeriod(call) || (call.to !== undefined && isInPeriod({ ...call, machine: call.to })),
   );
+}
+
+/** Returns a watch after one of its events. Like a program's, it returns when it is established. */
+function withWatchEvent(run: ListedRun, event: number, watch?: ListedCall): ListedCall | undefined {
+  if (watch?.returnEvent !== undefined) return watch;
+  const { trace } = run;
+  const { kind, key, rangeEnd, reason } = fieldsIn(trace.text(event, argument('watched', 'text')));
+  const revision = trace.arg(event, argument('watched', 'revision'));
+  const listed = listedEvent(run, event);
+  if (kind === 'opened') {
+    const end = typeof rangeEnd === 'string' ? `..${rangeEnd.replace(/^\0$/, '')}` : '';
+    const request = `watch ${String(key)}${end}${revision > 0 ? ` from revision ${revision}` : ''}`;
+    return { ...listed, request, status: 'pending', isServed: false };
+  }
+  if (watch === undefined || (kind !== 'created' && kind !== 'canceled')) return watch;
+  const isServed = kind === 'created';
+  return {
+    ...watch,
+    status: isServed ? 'ok' : 'fail',
+    isServed,
+    response: isServed ? `created at revision ${revision}` : typeof reason === 'string' ? reason : kind,
+    returnEvent: event,
+    durationNs: listed.atNs - watch.atNs,
+  };
 }
 
 function pendingCall(run: ListedRun, event: number): ListedCall {

@@ -71,6 +71,13 @@ export function tabulateMetrics(runs: readonly MeasuredRun[], variants: readonly
   return { level, rows: names.flatMap((metric) => scenarios.flatMap((each) => rowOf(metric, each))) };
 }
 
+/** Returns the fewest seeds with which a table can show a difference: all of them must then agree. */
+export function seedsNeeded(metrics: number, variants: number): number {
+  let seeds = 1;
+  while (criticalCount(seeds, level / (metrics * (variants - 1))) < 0) seeds++;
+  return seeds;
+}
+
 /** Whether the sign test has found a difference in this row. */
 export function isClear({ difference }: MetricRow): boolean {
   return difference?.finding === 'higher' || difference?.finding === 'lower';

@@ -1,7 +1,7 @@
 /**
  * States how a run served its workload, for the terminal and the viewer:
  *
- *     260 of 266 (97.7%)
+ *     260 of 266 requests (97.7%)
  *     nothing for 1.5 s from 2.532 s, while all requests went to n2
  *     nothing for 1.3 s from 4.357 s, 940 ms from 7.589 s
  */
@@ -32,7 +32,7 @@ export function describeServed(facts: ServedFacts, info: RunInfo, isComplete = f
 
 function describeCounts({ attempts, served, target }: ServedFacts, { lanes }: RunInfo): StructuredMessage {
   if (attempts === 0) return msg('served/none-ended', 'no request ended');
-  const counts = msg('served/counts', '{served} of {attempts} ({share})', {
+  const counts = msg('served/counts', '{served} of {attempts} requests ({share})', {
     served: grouped(served),
     attempts: grouped(attempts),
     share: formatShare(served / attempts),

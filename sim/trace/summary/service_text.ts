@@ -59,6 +59,7 @@ export function withServedShare<Run extends Pick<RunSummary, 'metrics' | 'servic
 
 const labels = new Map([
   [servedMetric, 'share served'],
+  ['availability', 'availability over time'],
   ['p50Ms', 'p50 latency'],
   ['p99Ms', 'p99 latency'],
   ['maxMs', 'max latency'],

@@ -24,9 +24,9 @@ const down = (ms: number) => (seed: number) => ({
 it('opens with the longest outage, and folds the metrics without a clear difference', () => {
   expect(linesOf({ a: calm, b: down(8000) })).toEqual([
     'b raises the longest outage by 8 s, compared with a (10 of 10 seeds)',
-    '                  a     b    paired difference (95%)',
-    '  availability    100%  60%  -40 points',
-    '  longest outage  none  8 s  +8 s',
+    '                          a     b    paired difference (95%)',
+    '  availability over time  100%  60%  -40 points',
+    '  longest outage          none  8 s  +8 s',
     '  No clear difference in p99 latency.',
   ]);
 });

@@ -5,16 +5,24 @@
 import type { Compare } from '../../../../core/api/kv.ts';
 import type { AuthRequest, ClientRequest, SuccessResponse } from '../../../../core/api/rpcs.ts';
 import { assert } from '../../../../core/base/assert.ts';
-import { type ByteString, compareStrings, fromText, toText } from '../../../../core/base/bytes.ts';
+import {
+  type ByteString,
+  compareStrings,
+  fromExactText,
+  fromText,
+  toExactText,
+  toText,
+} from '../../../../core/base/bytes.ts';
 import type { Outcome } from '../../../../core/client/api.ts';
 import {
   type EtcdRequest,
   isOneKey,
   type ReceivedResponse,
   type SignIn,
+  startRevisionOf,
   type WatchRecord,
 } from '../checkers/history/etcd_history.ts';
-import type { OperationDetails } from '../../../run/workload/clients.ts';
+import type { OperationDetails, WorkloadPhase } from '../../../run/workload/clients.ts';
 import type { StructuredMessage } from '../../../base/message.ts';
 
 /** A key or lease request and its outcome. Auth requests use `RecordedCall<AuthCall>`. */
@@ -64,6 +72,29 @@ export interface RecordedWatch extends WatchRecord {
   readonly responses: ReceivedResponse[];
 }
 
+/** A call that a program has made, as its member saw it. */
+export interface ProgramCall {
+  readonly call: RecordedCall<ClientRequest>;
+  /** The member that got it, and the trace event that delivered it. */
+  readonly server: number;
+  readonly event: number;
+}
+
+/** A watch of a workload's client or of a program, from its request on. */
+export interface OpenedWatch extends Pick<RecordedWatch, 'request' | 'callNs' | 'responses'> {
+  /** Decreases from -1, so that it is no operation's id. */
+  readonly id: number;
+  readonly client: string;
+  /** Undefined for a program's. */
+  readonly phase: WorkloadPhase | undefined;
+  /** The trace event at which the client opened it, or that delivered a program's request. */
+  readonly event: number;
+  /** The member that last served it, or 0. */
+  server: number;
+  /** Set if it has ended before it was established. */
+  refusal?: { readonly atNs: number; readonly reason: string };
+}
+
 /** The calls and watches of a run's clients, and the counters that number them. */
 export class CallHistory {
   readonly calls: RecordedCall[] = [];
@@ -71,7 +102,13 @@ export class CallHistory {
   readonly authCalls: RecordedCall<AuthCall>[] = [];
   /** All calls of the workload's clients, without the recovery phase's probes. */
   readonly workloadCalls: WorkloadCall[] = [];
+  readonly programCalls: ProgramCall[] = [];
+  /** The watches that the checkers read. */
   readonly watches: RecordedWatch[] = [];
+  /** The watches that properties read. Those include the refused ones, and lack the probes. */
+  readonly openedWatches: OpenedWatch[] = [];
+  /** The programs' calls and the watches that have begun or changed since a property last read them. */
+  readonly changed = new Set<ProgramCall | OpenedWatch>();
   /** The programs' watches, each with the identity of its stream. */
   readonly programStreams = new Map<RecordedWatch, object>();
   /**
@@ -102,6 +139,14 @@ export class CallHistory {
 
   newProcess(): number {
     return ++this.processes;
+  }
+
+  /** Adds a watch to `openedWatches`, and returns it. */
+  openWatch(fields: Omit<OpenedWatch, 'id'>): OpenedWatch {
+    const watch = { id: -1 - this.openedWatches.length, ...fields };
+    this.openedWatches.push(watch);
+    this.changed.add(watch);
+    return watch;
   }
 
   /** Records a request that a member proposed on its own. Checkers treat it as a call that never returns. */
@@ -166,13 +211,19 @@ function addKeys(request: EtcdRequest, keys: Set<ByteString>): void {
 /**
  * Returns the revision from which a watch must resume after a reconnect, given the responses received so far.
  */
-export function nextRevisionOf({ request, responses }: RecordedWatch): number {
-  let next = request.start_revision ?? 0;
-  for (const { response } of responses) {
-    const received = response.events?.at(-1)?.kv.mod_revision ?? response.header.revision;
-    if (!response.created || next === 0) next = Math.max(next, received + 1);
-  }
-  return next;
+export function nextRevisionOf({ request, responses }: Pick<RecordedWatch, 'request' | 'responses'>): number {
+  return responses.reduce((next, { response }) => revisionAfter(next, response), request.start_revision ?? 0);
+}
+
+/** Returns the revision that a watch expects after a response, if it expected `next` before. */
+export function revisionAfter(next: number, response: ReceivedResponse['response']): number {
+  const received = response.events?.at(-1)?.kv.mod_revision ?? response.header.revision;
+  return !response.created || next === 0 ? Math.max(next, received + 1) : next;
+}
+
+/** Returns the first revision whose changes an established watch delivers. */
+export function firstRevisionOf({ request, responses }: OpenedWatch): number {
+  return startRevisionOf(request) || (responses[0]?.response.header.revision ?? 0) + 1;
 }
 
 // --- The client's single-key methods that take and return strings
@@ -182,23 +233,26 @@ export function nextRevisionOf({ request, responses }: RecordedWatch): number {
  * `compareAndSwap` of one key.
  */
 export const textRequests = {
-  get: (key: string): ClientRequest => ({ kind: 'range', range: { key: fromText(key) } }),
+  get: (key: string): ClientRequest => ({ kind: 'range', range: { key: fromExactText(key) } }),
   put: (key: string, value: string): ClientRequest => ({
     kind: 'put',
-    put: { key: fromText(key), value: fromText(value) },
+    put: { key: fromExactText(key), value: fromExactText(value) },
   }),
-  delete: (key: string): ClientRequest => ({ kind: 'delete_range', delete_range: { key: fromText(key) } }),
+  delete: (key: string): ClientRequest => ({
+    kind: 'delete_range',
+    delete_range: { key: fromExactText(key) },
+  }),
   /**
    * Builds a txn that writes `value` if the key's value is `expected`. A null `expected` means that the key
    * must be absent, which etcd expresses as version 0.
    */
   compareAndSwap: (name: string, expected: string | null, value: string): ClientRequest => {
-    const key = fromText(name);
+    const key = fromExactText(name);
     const compare: Compare =
       expected === null
         ? { target: 'VERSION', result: 'EQUAL', key, version: 0 }
-        : { target: 'VALUE', result: 'EQUAL', key, value: fromText(expected) };
-    const put = { key, value: fromText(value) };
+        : { target: 'VALUE', result: 'EQUAL', key, value: fromExactText(expected) };
+    const put = { key, value: fromExactText(value) };
     return { kind: 'txn', txn: { compare: [compare], success: [{ kind: 'put', put }], failure: [] } };
   },
 };
@@ -213,7 +267,7 @@ export interface TextResult {
 export function toTextResult(response: SuccessResponse): TextResult {
   if (response.kind === 'range') {
     const { header, kvs } = response.range;
-    return { value: kvs[0] === undefined ? null : toText(kvs[0].value), revision: header.revision };
+    return { value: kvs[0] === undefined ? null : toExactText(kvs[0].value), revision: header.revision };
   }
   if (response.kind === 'put') return { value: null, revision: response.put.header.revision };
   if (response.kind === 'delete_range') {

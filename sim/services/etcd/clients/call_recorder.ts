@@ -41,6 +41,7 @@ import {
   type CallHistory,
   type Credentials,
   nextRevisionOf,
+  type OpenedWatch,
   type RecordedCall,
   type RecordedWatch,
   toTextResult,
@@ -101,6 +102,10 @@ export class CallRecorder implements ClientObserver {
   phase: ScriptPhase = 'workload';
   /** Whether the script generates its requests at random, so that some kinds may never succeed. */
   isGenerating = false;
+  /** The member that the client's newest watch stream goes to, or 0. */
+  watchServer = 0;
+  /** The watches that properties can read and that have not ended. */
+  private readonly opened = new Map<WatchId, OpenedWatch>();
   private readonly usersByToken = new Map<ByteString | undefined, Credentials | null>();
   private readonly clusterState: ClusterState;
   private readonly history: CallHistory;
@@ -392,7 +397,26 @@ export class CallRecorder implements ClientObserver {
     const cause = this.injected?.cause ?? -1;
     this.injected = null;
     const opened = { kind: 'opened', ...watchRequestJson(request, 'trace') };
-    this.traceWatch(record, startRevisionOf(request), 0, opened, cause);
+    const event = this.traceWatch(record, startRevisionOf(request), 0, opened, cause);
+    const { client, phase } = this;
+    if (phase === 'probe' && cause < 0) return;
+    const { callNs, responses } = record;
+    const own = phase === 'probe' ? 'finalReads' : phase;
+    this.opened.set(
+      id,
+      this.history.openWatch({ client, phase: own, event, server: 0, request, callNs, responses }),
+    );
+  }
+
+  /** Reports a change of a watch to the properties. With `endReason`, a member has ended it. */
+  private noteChange(id: WatchId, endReason?: string): void {
+    const watch = this.opened.get(id);
+    if (watch === undefined) return;
+    watch.server = this.watchServer;
+    if (endReason !== undefined && watch.responses.length === 0)
+      watch.refusal = { atNs: this.clusterState.scheduler.nowNs, reason: endReason };
+    if (endReason !== undefined) this.opened.delete(id);
+    this.history.changed.add(watch);
   }
 
   onWatchRequested(id: WatchId): void {
@@ -416,6 +440,7 @@ export class CallRecorder implements ClientObserver {
     const record = this.watches.get(id);
     if (record === undefined) return;
     const ns = this.clusterState.scheduler.nowNs;
+    this.noteChange(id, response.canceled ? toText(response.cancel_reason) : undefined);
     record.responses.push({ ns, sequence: this.history.nextSequence(), response });
     this.traceWatch(record, response.header.revision, response.events.length, watchJson(response));
     if (response.canceled) this.watches.delete(id);
@@ -440,6 +465,7 @@ export class CallRecorder implements ClientObserver {
 
   onWatchCanceled(id: WatchId): void {
     this.readers.delete(id);
+    this.opened.delete(id);
     const record = this.watches.get(id);
     if (record !== undefined) this.traceWatch(record, 0, 0, { kind: 'closed' });
     this.watches.delete(id);
@@ -448,15 +474,22 @@ export class CallRecorder implements ClientObserver {
   onWatchClosed(id: WatchId, { message: reason }: ErrorResponse): void {
     const reader = this.readers.get(id);
     if (reader === undefined) return;
+    this.noteChange(id, reason);
     reader.last = { kind: 'canceled', reason };
     this.traceWatch(reader.record, 0, 0, reader.last);
     this.watches.delete(id);
   }
 
-  private traceWatch({ id }: RecordedWatch, revision: number, count: number, data: object, cause = -1): void {
+  private traceWatch(
+    { id }: RecordedWatch,
+    revision: number,
+    count: number,
+    data: object,
+    cause = -1,
+  ): number {
     const { trace } = this.clusterState;
     const text = trace.string(JSON.stringify(data));
-    trace.add(Kind.watched, this.endpoint, cause, id, traceable(revision), count, text);
+    return trace.add(Kind.watched, this.endpoint, cause, id, traceable(revision), count, text);
   }
 }
 

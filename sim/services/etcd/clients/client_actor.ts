@@ -66,6 +66,7 @@ import {
   textRequests,
 } from './call_history.ts';
 import { CallRecorder, type ScriptPhase } from './call_recorder.ts';
+import { textClient } from '../workload/text_client.ts';
 import type { CallResult, WorkloadClient } from '../workload/scenario.ts';
 import type { StreamEnvelope, WatchTransport } from '../builtin/member/streams.ts';
 import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transport.ts';
@@ -133,6 +134,8 @@ export class ClientActor implements ClientPorts {
   hasRequested = false;
   /** Whether the workload phase is over, so that the script should finish. */
   over = false;
+  /** Whether a script has read `over`, and so expects time to finish. */
+  readsOver = false;
 
   private readonly clusterState: ClusterState;
   private readonly transport: ClientTransport;
@@ -601,6 +604,7 @@ export class ClientActor implements ClientPorts {
   }
 
   openStream(route: Route, window: number): StreamId {
+    if (!route.isDirect) this.process.recorder.watchServer = route.to;
     return this.transport.watches.open(
       this.endpoint,
       { ...route, token: route.token ?? this.ownToken },
@@ -760,16 +764,20 @@ export class ClientActor implements ClientPorts {
   // --- The client API that workload scripts call
 
   private scriptClient(number: number, random: RandomStream, etcd: EtcdClient): WorkloadClient {
-    const isOver = (): boolean => this.over;
+    const isOver = (): boolean => {
+      this.readsOver = true;
+      return this.over;
+    };
     return {
       number,
       members: this.clusterState.options.members,
       roundMs: this.clusterState.timing.roundMs,
       random,
-      etcd,
+      etcd: textClient(etcd),
       get over(): boolean {
         return isOver();
       },
+      isWindingDown: () => this.over,
       v2: (member, request) => this.clusterState.v2.call(number, member, request),
       v2Watch: (member, request) => this.clusterState.v2Watches.begin(number, member, request),
       log: (topic, fields) => {

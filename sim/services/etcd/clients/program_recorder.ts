@@ -10,14 +10,14 @@ import { outcomeOf } from '../../../../core/api/errors.ts';
 import type { RequestOp } from '../../../../core/api/kv.ts';
 import { type ClientRequest, type ClientResponse, isRequestOp } from '../../../../core/api/rpcs.ts';
 import type { WatchEvent, WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
-import type { ByteString } from '../../../../core/base/bytes.ts';
+import { type ByteString, toText } from '../../../../core/base/bytes.ts';
 import type { Outcome } from '../../../../core/client/api.ts';
 import { isReadOnly } from '../../../../core/client/calls.ts';
 import { dataAccessOf } from '../../../run/machines/data_access.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import { isAboutAuth } from '../checkers/auth.ts';
 import { isCheckedRequest, watchResponseKind } from '../checkers/history/etcd_history.ts';
-import type { CallHistory, RecordedCall, RecordedWatch } from './call_history.ts';
+import type { AuthCall, CallHistory, OpenedWatch, RecordedCall, RecordedWatch } from './call_history.ts';
 
 /** The parts of a cluster that a recorder uses. */
 export interface RecordedCluster {
@@ -31,6 +31,8 @@ interface Arrival {
   readonly id: number;
   /** The name under which the history has the caller. */
   readonly client: string;
+  /** The member that got it. */
+  readonly server: number;
   /** The trace event that delivered it. */
   readonly event: number;
   readonly token: ByteString | undefined;
@@ -70,45 +72,41 @@ export class ProgramRecorder {
    */
   begin(
     request: ClientRequest,
-    { id, client, event, token, isInspection }: Arrival,
+    { id, client, server, event, token, isInspection }: Arrival,
   ): (response: ClientResponse) => void {
     const {
       history,
       clusterState: { scheduler },
     } = this.cluster;
-    const add = <Request extends ClientRequest>(
-      calls: RecordedCall<Request>[],
-      recorded: Request,
-    ): RecordedCall<Request> => {
-      const call: RecordedCall<Request> = {
-        id,
-        process: history.newProcess(),
-        client,
-        callNs: scheduler.nowNs,
-        callSequence: history.nextSequence(),
-        returnNs: -1,
-        returnSequence: -1,
-        request: recorded,
-        user: this.usersByToken.get(token) ?? null,
-        isText: false,
-        outcome: null,
-      };
-      calls.push(call);
-      this.arrivals.set(id, event);
-      return call;
+    const isChecked = isCheckedRequest(request) || isAboutAuth(request);
+    const call: RecordedCall<ClientRequest> = {
+      id,
+      process: isChecked ? history.newProcess() : 0,
+      client,
+      callNs: scheduler.nowNs,
+      callSequence: history.nextSequence(),
+      returnNs: -1,
+      returnSequence: -1,
+      request,
+      user: this.usersByToken.get(token) ?? null,
+      isText: false,
+      outcome: null,
     };
-    const call = isCheckedRequest(request)
-      ? add(history.calls, request)
-      : isAboutAuth(request)
-        ? add(history.authCalls, request)
-        : null;
+    if (isCheckedRequest(request)) history.calls.push(call as RecordedCall);
+    else if (isChecked) history.authCalls.push(call as RecordedCall<AuthCall>);
+    this.arrivals.set(id, event);
+    const ofProgram = { call, server, event };
+    if (!isInspection) {
+      history.programCalls.push(ofProgram);
+      history.changed.add(ofProgram);
+    }
     const access = dataAccessOf({ scheduler });
     const isExercise = !isInspection && access.isMachineInService(client);
     return (response) => {
-      if (call === null) return;
       call.returnNs = scheduler.nowNs;
       call.returnSequence = history.nextSequence();
       call.outcome = classify(request, response);
+      if (!isInspection) history.changed.add(ofProgram);
       if (isRequestOp(request) && isExercise)
         for (const { key, isWrite } of keysOf(request, response))
           access.noteKey(key, { isWrite, hasFailed: response.kind === 'error' });
@@ -137,6 +135,12 @@ function classify(request: ClientRequest, response: ClientResponse): Outcome {
 /** The watch id of a response that is addressed to the whole stream. */
 const allWatches = -1;
 
+/** A member, with the trace event that it is handling. */
+export interface ServingMember {
+  readonly number: number;
+  readonly cause: number;
+}
+
 /**
  * Records the watches of one stream. If a client resumes a watch on another stream, it is recorded as a new
  * watch.
@@ -144,8 +148,9 @@ const allWatches = -1;
 export class WatchRecorder {
   private readonly cluster: RecordedCluster;
   private readonly client: string;
+  private readonly member: ServingMember;
   /** The pending create requests. A member responds to them in order. */
-  private readonly requested: Pick<RecordedWatch, 'request' | 'callNs' | 'callSequence'>[] = [];
+  private readonly requested: { readonly opened: OpenedWatch; readonly callSequence: number }[] = [];
   /** The history's sequence numbers of the progress requests that have had no response, oldest first. */
   private readonly progressRequests: number[] = [];
   /**
@@ -154,10 +159,15 @@ export class WatchRecorder {
    */
   private readonly active = new Map<
     number,
-    { readonly record: RecordedWatch; readonly fragments: (readonly WatchEvent[])[] }
+    {
+      readonly record: RecordedWatch;
+      readonly opened: OpenedWatch;
+      readonly fragments: (readonly WatchEvent[])[];
+    }
   >();
 
-  constructor(cluster: RecordedCluster, client: string) {
+  constructor(cluster: RecordedCluster, client: string, member: ServingMember) {
+    this.member = member;
     this.cluster = cluster;
     this.client = client;
   }
@@ -167,23 +177,37 @@ export class WatchRecorder {
     if (request.kind === 'progress') this.progressRequests.push(history.nextSequence());
     else if (request.kind === 'create')
       this.requested.push({
-        request: request.create,
-        callNs: clusterState.scheduler.nowNs,
+        opened: history.openWatch({
+          client: this.client,
+          phase: undefined,
+          event: this.member.cause,
+          server: this.member.number,
+          request: request.create,
+          callNs: clusterState.scheduler.nowNs,
+          responses: [],
+        }),
         callSequence: history.nextSequence(),
       });
   }
 
   onResponse(response: WatchResponse): void {
-    const { history } = this.cluster;
+    const { history, clusterState } = this.cluster;
     if (response.created) {
       const creation = this.requested.shift();
-      if (creation === undefined || response.canceled) return;
+      if (creation === undefined) return;
+      const { opened, callSequence } = creation;
+      if (response.canceled) {
+        opened.refusal = { atNs: clusterState.scheduler.nowNs, reason: toText(response.cancel_reason) };
+        history.changed.add(opened);
+        return;
+      }
       // Larger ids are clamped when they are decoded, so their watches could be confused.
       if (Math.abs(response.watch_id) >= Number.MAX_SAFE_INTEGER) return;
-      const record = { ...creation, id: history.watches.length + 1, client: this.client, responses: [] };
+      const { request, callNs, client, responses } = opened;
+      const record = { request, callNs, callSequence, id: history.watches.length + 1, client, responses };
       history.watches.push(record);
       history.programStreams.set(record, this);
-      this.active.set(response.watch_id, { record, fragments: [] });
+      this.active.set(response.watch_id, { record, opened, fragments: [] });
     } else if (response.watch_id === allWatches && watchResponseKind(response) === 'progress')
       return this.onStreamProgress(response);
     const watch = this.active.get(response.watch_id);
@@ -192,7 +216,7 @@ export class WatchRecorder {
     watch.fragments.push(response.events);
     if (response.fragment) return;
     const events = watch.fragments.splice(0).flat();
-    this.add(watch.record, { ...response, events });
+    this.add(watch.opened, { ...response, events });
   }
 
   /**
@@ -201,12 +225,13 @@ export class WatchRecorder {
    */
   private onStreamProgress(response: WatchResponse): void {
     const requested = this.progressRequests.shift() ?? -1;
-    for (const { record, fragments } of this.active.values())
-      if (record.callSequence < requested && fragments.length === 0) this.add(record, response);
+    for (const { record, opened, fragments } of this.active.values())
+      if (record.callSequence < requested && fragments.length === 0) this.add(opened, response);
   }
 
-  private add({ responses }: RecordedWatch, response: WatchResponse): void {
+  private add(watch: OpenedWatch, response: WatchResponse): void {
     const { history, clusterState } = this.cluster;
-    responses.push({ ns: clusterState.scheduler.nowNs, sequence: history.nextSequence(), response });
+    watch.responses.push({ ns: clusterState.scheduler.nowNs, sequence: history.nextSequence(), response });
+    history.changed.add(watch);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The calls of the workload's clients, as a scenario's `model` and `history()` get them. A get, a put, a
- * delete and a compare-and-swap have their keys and values as text, whichever method made them. Any other
- * call has the request and the response of `client.etcd.call`.
+ * delete and a compare-and-swap have a form of their own, whichever method made them. Any other call has the
+ * request and the response of `client.etcd.call`. All keys and values are text.
  */
 import type {
   DeleteRangeRequest,
@@ -14,7 +14,7 @@ import type {
   TxnResponse,
 } from '../../../../core/api/kv.ts';
 import { type ClientRequest, isRequestOp, type SuccessResponse } from '../../../../core/api/rpcs.ts';
-import { type ByteString, emptyByteString, fromText, toText } from '../../../../core/base/bytes.ts';
+import type { WatchCreateRequest, WatchEvent } from '../../../../core/api/watch.ts';
 import { isReadOnly } from '../../../../core/client/calls.ts';
 import type { Operation } from '../../../checkers/history/operation.ts';
 import type { Expected } from '../../../checkers/history/registers.ts';
@@ -22,6 +22,7 @@ import type { HistoryEntry } from '../../../run/scenario/history_entry.ts';
 import type { OperationDetails } from '../../../run/workload/clients.ts';
 import { isOneKey, revisionOf } from '../checkers/history/etcd_history.ts';
 import { swapInput } from '../checkers/register_conversion.ts';
+import { decoded } from '../workload/text_client.ts';
 import type { CallHistory, WorkloadCall } from './call_history.ts';
 import { operationWith } from './checker_histories.ts';
 
@@ -70,14 +71,32 @@ export type EtcdOutput =
     }
   | Exclude<SuccessResponse, { readonly kind: KeyRequestKind }>;
 
-/** An operation of an etcd workload. Its `kind` decides the types of its request and its response. */
-export type EtcdHistoryEntry = {
-  [Kind in EtcdInput['kind']]: HistoryEntry<
-    Extract<EtcdInput, { readonly kind: Kind }>,
-    Extract<EtcdOutput, { readonly kind: Kind }>,
-    Kind
-  >;
-}[EtcdInput['kind']];
+/** The request of a watch. A field of etcd's API, such as `start_revision`, is present only if it is set. */
+export type WatchInput = { readonly kind: 'watch' } & Omit<WatchCreateRequest, 'watch_id'>;
+
+/** The changes that an established watch has delivered so far. */
+export interface WatchOutput {
+  readonly kind: 'watch';
+  /** The first revision that it covers: its `start_revision`, or else the one after its creation. */
+  readonly startRevision: number;
+  /** The revision up to which it has delivered every change. */
+  readonly revision: number;
+  /** Its events in order, as `watch.next` returns them. */
+  readonly events: readonly WatchEvent[];
+  /** Set if a compaction to this revision has ended it. */
+  readonly compactRevision?: number;
+}
+
+/** A call to etcd, or a watch. Its `kind` decides the types of its request and its response. */
+export type EtcdHistoryEntry =
+  | {
+      [Kind in EtcdInput['kind']]: HistoryEntry<
+        Extract<EtcdInput, { readonly kind: Kind }>,
+        Extract<EtcdOutput, { readonly kind: Kind }>,
+        Kind
+      >;
+    }[EtcdInput['kind']]
+  | HistoryEntry<WatchInput, WatchOutput, 'watch'>;
 
 /** Converts a cluster's calls on demand, and each one that has ended only once. */
 export class WorkloadHistory {
@@ -113,28 +132,26 @@ export class WorkloadHistory {
   detailsAt(position: number): OperationDetails {
     const { call, phase, origin, server } = this.calls[position] as WorkloadCall;
     const { request, outcome } = call;
-    const { kind } = (this.operations[position] as Operation<EtcdInput, EtcdOutput>).input;
-    // Only operations on keys are reads or writes. A lease renewal needs no log, and could hide an outage.
-    const access = isRequestOp(request) ? [isReadOnly(request) ? 'read' : 'write'] : [];
+    const { input } = this.operations[position] as Operation<EtcdInput, EtcdOutput>;
     return {
       server,
       phase,
       origin,
-      kinds: [kind, ...(kind === 'compareAndSwap' ? ['txn'] : []), ...access],
-      touchesData: isRequestOp(request) || request.kind.startsWith('lease_'),
+      kinds: kindsOf(request, input),
       ...(outcome !== null && outcome.status !== 'ok' && { error: outcome.message }),
     };
   }
 }
 
-/** Bytes that are no valid UTF-8 stay as they are, so that different ones do not become equal. */
-function textOf(bytes: ByteString = emptyByteString): string {
-  const text = toText(bytes);
-  return !text.includes('\ufffd') || fromText(text) === bytes ? text : bytes;
+/** Returns the kinds by which a filter selects a request, with that of its `input` first. */
+export function kindsOf(request: ClientRequest, { kind }: EtcdInput): string[] {
+  // Only operations on keys are reads or writes. A lease renewal needs no log, and could hide an outage.
+  const access = isRequestOp(request) ? [isReadOnly(request) ? 'read' : 'write'] : [];
+  return [kind, ...(kind === 'compareAndSwap' ? ['txn'] : []), ...access];
 }
 
 /** Returns the fields that do not have protobuf's default value. */
-function setFieldsOf<Fields extends object>(fields: Fields): Partial<Fields> {
+export function setFieldsOf<Fields extends object>(fields: Fields): Partial<Fields> {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => Boolean(value))) as Partial<Fields>;
 }
 
@@ -143,25 +160,29 @@ function withTxn<Fields extends object, Txn>(fields: Fields, txn: Txn): Fields &
   return Object.defineProperty(fields, 'txn', { value: txn }) as Fields & { readonly txn: Txn };
 }
 
-function inputOf(request: ClientRequest): EtcdInput {
+/** Converts a request to its form in the history. */
+export function inputOf(sent: ClientRequest): EtcdInput {
+  const request = decoded(sent);
   if (request.kind === 'range') {
     const { key, ...options } = request.range;
-    return { kind: 'get', key: textOf(key), ...setFieldsOf(options) };
+    return { kind: 'get', key, ...setFieldsOf(options) };
   }
   if (request.kind === 'put') {
-    const { key, value, ...options } = request.put;
-    return { kind: 'put', key: textOf(key), value: textOf(value), ...setFieldsOf(options) };
+    const { key, value = '', ...options } = request.put;
+    return { kind: 'put', key, value, ...setFieldsOf(options) };
   }
   if (request.kind === 'delete_range') {
     const { key, ...options } = request.delete_range;
-    return { kind: 'delete', key: textOf(key), ...setFieldsOf(options) };
+    return { kind: 'delete', key, ...setFieldsOf(options) };
   }
   if (request.kind !== 'txn') return request;
-  const swap = swapInput(request.txn, textOf);
+  const swap = swapInput(request.txn, (text) => text);
   return swap === null ? request : withTxn(swap, request.txn);
 }
 
-function outputOf(input: EtcdInput, response: SuccessResponse, isText: boolean): EtcdOutput {
+/** Converts the response to `input` to its form in the history. */
+export function outputOf(input: EtcdInput, received: SuccessResponse, isText: boolean): EtcdOutput {
+  const response = decoded(received);
   const revision = revisionOf(response) ?? 0;
   if (response.kind === 'range') {
     const { kvs, count, more } = response.range;
@@ -169,7 +190,7 @@ function outputOf(input: EtcdInput, response: SuccessResponse, isText: boolean):
     const found =
       pair === undefined
         ? { value: null, ...(isText && { modRevision: 0 }) }
-        : { value: textOf(pair.value), modRevision: pair.mod_revision, version: pair.version };
+        : { value: pair.value, modRevision: pair.mod_revision, version: pair.version };
     const isList = input.kind === 'get' && (!isOneKey(input.range_end) || input.count_only === true);
     return { kind: 'get', ...found, revision, ...(isList && { kvs, count, more }) };
   }

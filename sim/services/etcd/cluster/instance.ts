@@ -1,11 +1,12 @@
 /** Connects a cluster to the runner: its clients, its recovery phase, its checks and its state. */
-import { toText } from '../../../../core/base/bytes.ts';
+import { toExactText } from '../../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import type { ClientPool } from '../../../run/workload/clients.ts';
 import type { ServiceContext, ServiceInstance } from '../../../run/scenario/service.ts';
 import type { ClusterRestore, RunSummary } from '../../../trace/run_info.ts';
 import type { BaseCluster } from './base_cluster.ts';
+import { changedCallsOf } from '../clients/service_calls.ts';
 import { WorkloadHistory } from '../clients/workload_history.ts';
 import { withPrefix } from '../clients/client_actor.ts';
 import { describeSend, explainViolation } from '../explain/violation.ts';
@@ -73,6 +74,7 @@ export function createInstance(
     ...faultHooksOf(cluster),
     state: stateOf(cluster, inspector),
     clients: clientsOf(cluster, recovery, cluster.history.freshPrefix),
+    takeChangedCalls: changedCallsOf(cluster.history),
     recordedOptions: {
       ...(Object.keys(knobs).length > 0 && { knobs }),
       ...(records && { imported: records }),
@@ -123,7 +125,7 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
         client.install(() => workload(own, number), phase);
       }
     },
-    finish(windDownMs) {
+    finish(windDownMs, graceMs) {
       const { clients, clusterState } = cluster;
       const areFinished = (): boolean => clients.every(({ finished }) => finished);
       if (windDownMs > 0) {
@@ -131,10 +133,18 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
         if (!areFinished()) cluster.run(clusterState.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
       }
       const hasWoundDown = windDownMs > 0 && areFinished();
+      const haveReturned = (): boolean => clients.every(({ finished, readsOver }) => finished || !readsOver);
+      if (graceMs > 0 && !haveReturned()) {
+        for (const client of clients) client.over = true;
+        cluster.run(clusterState.scheduler.nowNs + graceMs * nsPerMs, haveReturned);
+        // The final reads may share a retry loop with the workload.
+        for (const client of clients) client.over = false;
+      }
       for (const client of clients) client.stop();
       return hasWoundDown;
     },
     abort: (number) => cluster.clients[number - 1]?.stop(),
+    hasReadOver: () => cluster.clients.some(({ readsOver }) => readsOver),
     hasRequested: () => recovery.hasRequested,
     unscriptedOperations: cluster.history.unscripted,
     history: () => history.list(),
@@ -153,7 +163,9 @@ function stateOf(cluster: BaseCluster, inspector: ClusterInspector): EtcdState {
     },
     keys(prefix = '') {
       cluster.clusterState.world.recorder?.reads.push({ keyPrefix: prefix });
-      const pairs = inspector.readKeys().map(({ key, value }) => [toText(key), toText(value)] as const);
+      const pairs = inspector
+        .readKeys()
+        .map(({ key, value }) => [toExactText(key), toExactText(value)] as const);
       return Object.fromEntries(pairs.filter(([key]) => key.startsWith(prefix)));
     },
   };

@@ -113,7 +113,7 @@ export class Operator implements OperatorCommands {
     const { revision, kvs } = contents;
     const complete = new ProgramRecorder(this.cluster).begin(
       { kind: 'range', range: { key: endOfKeys, range_end: endOfKeys, serializable: true } },
-      { id: history.nextId(), client: 'backup', event: -1, token: undefined, isInspection: true },
+      { id: history.nextId(), client: 'backup', server: 0, event: -1, token: undefined, isInspection: true },
     );
     const header = { cluster_id: 0n, member_id: 0n, raft_term: 0, revision };
     complete({ kind: 'range', range: { header, kvs, count: kvs.length, more: false } });

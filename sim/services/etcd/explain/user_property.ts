@@ -1,14 +1,15 @@
 /**
- * Explains the violation of a user's `check` or `always` in a scenario whose clients call etcd directly. The
- * violation names no object, so the objects come from what the property read:
+ * Explains the violation of a user's `check` or `always` that rests on etcd. The violation names no object,
+ * so the objects come from what the property read:
  *
  *     logs(topic)              the call after which a client logged each line, and the keys of that call
  *     services.etcd.keys(p)    the keys with that prefix
- *     history(filter)          the operations that the violation cites, and their keys
+ *     history(filter)          the operations and watches that the violation cites, and their keys
  *
  * etcd has kept its own guarantees, or else one of its checks would have failed. The account therefore shows
  * where it behaved as a client may not expect:
  *
+ * - a watch starts after a write that its client has not read (missed_write.ts)
  * - a serializable read lacks a committed write
  * - a write overwrites another one that its client has not read
  * - a write takes effect although its client got no response
@@ -31,6 +32,7 @@ import { Account, Rank, textOf } from './account.ts';
 import { addElection } from './entry.ts';
 import { followLease } from './lease.ts';
 import { firingsOf } from './member.ts';
+import { addWatch, followMissedWrite } from './missed_write.ts';
 import { followLocalRead, touches } from './operation.ts';
 import { type ExplainedCluster, Past } from './past.ts';
 import { addApply, type Apply } from './replica.ts';
@@ -51,13 +53,26 @@ export function explainUserProperty(
   const reads = recorder?.failedReads.get(violation.id) ?? [];
   const prefixes = reads.flatMap((read) => ('keyPrefix' in read ? read.keyPrefix : []));
   const logged = lines.flatMap((line) => logs.lines.find(({ event }) => event === line) ?? []);
-  const { operations } = violation;
-  if (prefixes.length + logged.length + operations.length === 0) return null;
+  const { operations, evidence } = violation;
+  const { clients, clusterState, history } = cluster;
+  const cited = history.openedWatches.filter(({ event }) => evidence.includes(event));
+  const readsState = prefixes.length + operations.length + cited.length > 0;
+  if (!readsState && logged.length === 0) return null;
   // Nothing that follows the last line can have changed the lines.
-  const atNs =
-    prefixes.length + operations.length > 0 ? violation.atNs : Math.max(...logged.map((line) => line.atNs));
+  const atNs = readsState ? violation.atNs : Math.max(...logged.map((line) => line.atNs));
   const account = new Account(new Past(cluster, { ...violation, atNs }));
-  const calls = cluster.history.calls.filter(({ returnNs }) => returnNs >= 0 && returnNs <= atNs);
+  const watches = history.openedWatches.filter(
+    ({ client, request, callNs }) =>
+      callNs <= atNs &&
+      (logged.some(({ machine }) => machine === client) ||
+        prefixes.some((prefix) => toText(request.key).startsWith(prefix)) ||
+        history.calls.some((call) => operations.includes(call.id) && call.client === client)),
+  );
+  if (followMissedWrite(account, cited, true) || followMissedWrite(account, watches, false))
+    return account.finish(firingsOf(account.past), operationsMax);
+  // The general rules explain what a program did.
+  if (clients.length === 0 || clusterState.machines !== clusterState.world.sizes.machines) return null;
+  const calls = history.calls.filter(({ returnNs }) => returnNs >= 0 && returnNs <= atNs);
   const lastCalls = logged.flatMap(
     (line) =>
       calls.findLast(({ client, returnNs }) => client === line.machine && returnNs <= line.atNs) ?? [],
@@ -78,6 +93,8 @@ export function explainUserProperty(
   const lease = leaseBehind(account.past, calls, shown, changes);
   if (lease !== undefined) followLeaseOfClient(account, lease);
   else if (surprising.length === 0) addLastChanges(account, changes);
+  const lastWatch = watches.findLast(({ request }) => isRead(request.key));
+  for (const watch of cited.length > 0 ? cited : [lastWatch ?? []].flat()) addWatch(account, watch);
   return account.hasPivot ? account.finish(firingsOf(account.past), operationsMax) : null;
 }
 

@@ -81,12 +81,10 @@ export function explainViolation(
   neededLosses: NeededFiles = [],
 ): ServiceAccount | null {
   const { id, scope, kind } = violation;
-  const { clients, clusterState } = cluster;
-  if (scope === 'scenario') {
-    // The general rules explain what a program did, and what never happened.
-    const isAlone = clients.length > 0 && clusterState.machines === clusterState.world.sizes.machines;
-    return isAlone && kind !== 'liveness' ? explainUserProperty(cluster, violation, lines) : null;
-  }
+  const { clients } = cluster;
+  // The general rules explain what never happened.
+  if (scope === 'scenario')
+    return kind === 'liveness' ? null : explainUserProperty(cluster, violation, lines);
   const isOfClients = clients.length > 0 && scope !== 'process';
   if (!ownIds.has(id) && !isOfClients) return null;
   const account = new Account(new Past(cluster, violation, neededLosses));

@@ -1,4 +1,6 @@
 /** Describes the gRPC messages between a program and etcd for the trace and for explanations. */
+import type { RequestOp } from '../../../../core/api/kv.ts';
+import { isRequestOp } from '../../../../core/api/rpcs.ts';
 import { watchRequest } from '../../../../core/api/watch.ts';
 import {
   bodyOf,
@@ -9,6 +11,7 @@ import {
   kindsByPath,
 } from '../../../../core/api/wire.ts';
 import { type ByteString, toText } from '../../../../core/base/bytes.ts';
+import { isReadOnly } from '../../../../core/client/calls.ts';
 import type { CallDescription, MessageDescription } from '../../../protocols/grpc.ts';
 import { commandText, requestText, responseText } from '../checkers/history/call_format.ts';
 import {
@@ -38,7 +41,11 @@ export function describeCall(
     const answered = response && decodeResponse(kind, response);
     const isKnown = isCheckedRequest(asked);
     return {
-      request: described(isKnown ? requestLabel(asked) : kind.replaceAll('_', ' '), bodyOf(asked)),
+      request: Object.assign(
+        described(isKnown ? requestLabel(asked) : kind.replaceAll('_', ' '), bodyOf(asked)),
+        isRequestOp(asked) && { keys: [...new Set(keysOf(asked))] },
+        (isReadOnly(asked) || kind === 'lease_keep_alive') && { isRead: true },
+      ),
       ...(answered && {
         response: described(
           isKnown ? responseLabel(asked, answered as EtcdResponse) : 'ok',
@@ -50,6 +57,13 @@ export function describeCall(
     // A program may send any bytes.
     return null;
   }
+}
+
+/** Lists the keys that a request names. That of a range is its first. */
+function keysOf(request: RequestOp): string[] {
+  if (request.kind !== 'txn') return [toText((bodyOf(request) as { readonly key: ByteString }).key)];
+  const { compare, success, failure } = request.txn;
+  return [...compare.map(({ key }) => toText(key)), ...[...success, ...failure].flatMap(keysOf)];
 }
 
 /** Leaves out the fields with default values, as protobuf does. */
@@ -123,11 +137,13 @@ function describeWatch(request: Uint8Array | undefined, response: Uint8Array | u
     answered?.canceled === true ? 'canceled' : answered?.created === true ? 'created' : 'progress';
   return {
     ...(asked && {
-      request: described(
-        asked.kind === 'create' ? `watch ${toText(asked.create.key)}` : `watch: ${asked.kind}`,
-        asked,
-        asked.kind !== 'create',
-      ),
+      request:
+        asked.kind === 'create'
+          ? Object.assign(described(`watch ${toText(asked.create.key)}`, asked), {
+              keys: [toText(asked.create.key)],
+              isRead: true,
+            })
+          : described(`watch: ${asked.kind}`, asked, true),
     }),
     ...(answered && {
       response: described(`watch: ${changes?.join(', ') || state}`, answered, !answered.created),

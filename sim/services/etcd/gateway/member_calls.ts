@@ -19,7 +19,7 @@ import type { CallbackId } from '../../../runtimes/node/protocol.ts';
 import type { RemoteProcess } from '../../../runtimes/node/remote_process.ts';
 import type { MemberProcess } from '../builtin/member/process.ts';
 import type { StreamFrame } from '../builtin/member/streams.ts';
-import { type ProgramRecorder, WatchRecorder } from '../clients/program_recorder.ts';
+import { type ProgramRecorder, type ServingMember, WatchRecorder } from '../clients/program_recorder.ts';
 
 /** The calls that the gateway process can make on its member, in addition to the usual system calls. */
 export type MemberCalls = ReturnType<typeof createMemberCalls>;
@@ -43,6 +43,17 @@ export function createMemberCalls(
   isAccepting: () => boolean,
 ) {
   const streams = new Map<number, WatchRecorder>();
+  const { world } = process.host;
+  // A frame clears the member's cause, but one segment can carry further frames and requests.
+  let last = { cause: -1, atNs: -1 };
+  const member: ServingMember = {
+    number: machine.number,
+    get cause() {
+      const { nowNs } = world.scheduler;
+      if (machine.cause >= 0 || last.atNs !== nowNs) last = { cause: machine.cause, atNs: nowNs };
+      return last.cause;
+    },
+  };
   return {
     ...inspectionCalls(machine),
     ...v2Calls(process, machine, isAccepting),
@@ -61,11 +72,12 @@ export function createMemberCalls(
       if (!isAccepting()) return;
       if (!machine.takesConnections) return process.post(callback, errors.stopped);
       // The liveness checks identify pending requests by this id.
-      const operation = process.host.world.nextOperationId();
+      const operation = world.nextOperationId();
       const complete = recorder.begin(request, {
         id: operation,
-        client: callerOf(process.host.world, machine),
-        event: machine.cause,
+        client: callerOf(world, member),
+        server: machine.number,
+        event: member.cause,
         token,
       });
       const respond = (response: ClientResponse): void => {
@@ -81,7 +93,7 @@ export function createMemberCalls(
      * Creates a watch stream and returns its id. The first frame that the caller sends on it must be `open`.
      */
     createStream(callback: CallbackId<[StreamFrame]>): number {
-      const watches = new WatchRecorder(recorder.cluster, callerOf(process.host.world, machine));
+      const watches = new WatchRecorder(recorder.cluster, callerOf(world, member), member);
       const stream = machine.createLocalStream((frame) => {
         if (frame.kind === 'response') watches.onResponse(frame.response);
         else streams.delete(stream);
@@ -95,13 +107,14 @@ export function createMemberCalls(
       if (watches === undefined || (frame.kind === 'request' && !isAccepting())) return;
       if (frame.kind === 'request') watches.onRequest(frame.request);
       if (frame.kind === 'closed') streams.delete(stream);
+      last = { cause: member.cause, atNs: world.scheduler.nowNs };
       machine.frame({ stream, frame });
     },
   };
 }
 
 /** Names the machine whose message the gateway is handling. The lock service's own calls are the member's. */
-function callerOf(world: World, { number, cause }: MemberProcess): string {
+function callerOf(world: World, { number, cause }: ServingMember): string {
   const { trace, lanes } = world;
   let event = cause;
   while (trace.lanes[event] === number) event = trace.causes[event] as number;

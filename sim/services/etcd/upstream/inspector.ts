@@ -225,6 +225,7 @@ export class UpstreamInspector implements ClusterInspector {
     const complete = programCalls.recorder.begin(request, {
       id: clusterState.world.nextOperationId(),
       client: 'detcd',
+      server: machine.number,
       isInspection: true,
       event: clusterState.world.addEvent('note', `n${machine.number} receives the final read of all keys`),
       token: undefined,

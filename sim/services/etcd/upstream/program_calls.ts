@@ -30,7 +30,7 @@ import { msg, type StructuredMessage } from '../../../base/message.ts';
 import type { ProcessHost } from '../../../run/machines/process.ts';
 import type { ExchangeLog } from '../checkers/api/exchanges.ts';
 import { WatchStream } from '../checkers/api/watch_streams.ts';
-import { ProgramRecorder, WatchRecorder } from '../clients/program_recorder.ts';
+import { ProgramRecorder, type ServingMember, WatchRecorder } from '../clients/program_recorder.ts';
 import type { BaseCluster } from '../cluster/base_cluster.ts';
 import { clientPort } from '../service.ts';
 import { errorOf, isOfChannel } from './channel.ts';
@@ -104,15 +104,9 @@ export class ProgramConnection implements ConnectionObserver {
   private readonly recorder: ProgramRecorder;
   private readonly client: string;
   private readonly exchanges: ExchangeLog;
-  private readonly member: { readonly number: number; readonly cause: number };
+  private readonly member: ServingMember;
 
-  /** `member.cause` is the trace event that the member is handling. */
-  constructor(
-    recorder: ProgramRecorder,
-    exchanges: ExchangeLog,
-    client: string,
-    member: ProgramConnection['member'],
-  ) {
+  constructor(recorder: ProgramRecorder, exchanges: ExchangeLog, client: string, member: ServingMember) {
     this.exchanges = exchanges;
     this.recorder = recorder;
     this.client = client;
@@ -168,7 +162,13 @@ export class ProgramConnection implements ConnectionObserver {
       onRequest: this.decoding((encoded) => {
         const request = decodeRequest(kind, encoded);
         const id = recorder.cluster.history.nextId();
-        const complete = recorder.begin(request, { id, client, event: member.cause, token });
+        const complete = recorder.begin(request, {
+          id,
+          client,
+          server: member.number,
+          event: member.cause,
+          token,
+        });
         const exchange = this.exchanges.begin(
           { member: member.number, token, operation: id, deadlineNs: 0 },
           request,
@@ -188,7 +188,7 @@ export class ProgramConnection implements ConnectionObserver {
 
   private observeWatches(headers: GrpcHeaders): CallObserver {
     const observers = [
-      new WatchRecorder(this.recorder.cluster, this.client),
+      new WatchRecorder(this.recorder.cluster, this.client, this.member),
       new WatchStream(this.exchanges, { member: this.member.number, token: tokenOf(headers) }, () => false),
     ];
     return {

@@ -9,7 +9,7 @@ import type { CallRules } from '../../../world/script.ts';
 /** For each client method, how many of its leading arguments are checked to be strings (keys or values). */
 const keysAndValues: Readonly<Record<string, number>> = { get: 1, delete: 1, put: 2, compareAndSwap: 1 };
 
-const aByteString = z.string("a byte string, as bytes('a') makes it");
+const aText = z.string();
 const anId = z.bigint('a bigint, such as 5n');
 // Not `z.int`: a workload may send out-of-range numbers on purpose.
 const aNumber = z.number();
@@ -27,7 +27,7 @@ function valueSchema(type: ValueType): z.ZodType {
       return anId;
     case 'bytes':
     case 'string':
-      return aByteString;
+      return aText;
     case 'enum':
       return z.union([z.enum(type.names), aNumber]);
     case 'message':
@@ -64,7 +64,7 @@ const txnSchema: z.ZodType = z.lazy(() => {
 
 const watchSchema = z
   .strictObject({
-    range_end: aByteString,
+    range_end: aText,
     start_revision: aNumber,
     filters: z.array(z.union([z.enum(['NOPUT', 'NODELETE']), aNumber])),
     progress_notify: z.boolean(),
@@ -73,7 +73,7 @@ const watchSchema = z
     fragment: z.boolean(),
   })
   .partial()
-  .extend({ key: aByteString });
+  .extend({ key: aText });
 
 const callOptions = z.strictObject({ endpoint: aNumber, timeoutMs: aTimeout }).partial();
 const optionsOf = (request: Pick<AnySchema, 'fields'>): z.ZodType =>
@@ -101,23 +101,12 @@ const argumentSchemas: Readonly<Record<string, readonly (z.ZodType | null)[]>> =
   'etcd.watch': [watchSchema],
 };
 
-/**
- * The argument checks for a workload's client. Methods such as `client.get` take strings, while the methods
- * of `client.etcd` take byte strings.
- */
+/** The argument checks for a workload's client. */
 export const clientRules: CallRules = {
   nested: ['etcd'],
   checkArguments(call, args) {
-    const takesBytes = call.startsWith('etcd.');
     for (let at = 0; at < (keysAndValues[call.replace('etcd.', '')] ?? 0); at++) {
-      if (typeof args[at] !== 'string')
-        return `expected ${takesBytes ? "a byte string, as bytes('a') makes it" : 'text'}, found ${describeValue(args[at])}`;
-    }
-    for (const parts = takesBytes ? [...args] : []; parts.length > 0;) {
-      const part = parts.pop();
-      if (typeof part === 'string' && /[\u0100-\uffff]/.test(part))
-        return `expected a byte string, found text: write bytes(${describeValue(part)}), with bytes of detcd/etcd`;
-      if (typeof part === 'object' && part !== null) parts.push(...Object.values(part));
+      if (typeof args[at] !== 'string') return `expected text, found ${describeValue(args[at])}`;
     }
     for (const [at, schema] of argumentSchemas[call]?.entries() ?? []) {
       const problem = schema && findProblem(schema, args[at]);

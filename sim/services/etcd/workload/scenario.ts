@@ -2,7 +2,7 @@
  * The types of etcd scenarios: member settings, the workload's client, and the facts that coverage goals can
  * use.
  */
-import type { EtcdClient } from '../../../../core/client/api.ts';
+import type { TextClient } from './text_client.ts';
 import type { AutoCompaction, MemberLimits } from '../../../../core/limits.ts';
 import type { V2Operation, V2Request } from '../checkers/v2/operation.ts';
 import type { RandomStream } from '../../../world/random.ts';
@@ -137,13 +137,17 @@ export interface WorkloadClient {
   markAsGenerating?(): void;
   /** The client's own random stream. */
   readonly random: RandomStream;
-  /** The full etcd API. Keys and values are byte strings. */
-  readonly etcd: EtcdClient;
+  /** The full etcd API. */
+  readonly etcd: TextClient;
   /**
-   * Whether the workload phase is over, so that the script should finish. It becomes true only if the
-   * scenario sets `windDownMs`.
+   * Whether the workload should end. The script then has the scenario's `windDownMs` to finish.
    */
   readonly over: boolean;
+  /**
+   * Returns `over`, for a ready-made workload that needs no time to finish.
+   * @internal
+   */
+  isWindingDown(): boolean;
   /**
    * Runs one v2 API operation on a member, as a program on that member's machine would. It is recorded for
    * the v2 checker.
