@@ -2,7 +2,16 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
 import { steadyWrites } from '../../../scenarios/api.ts';
-import { callback, etcd, none, run, type RunState, type Scenario, unique } from '../../../sim/api/library.ts';
+import {
+  callback,
+  type Client,
+  etcd,
+  none,
+  run,
+  type RunState,
+  type Scenario,
+  unique,
+} from '../../../sim/api/library.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { runResultOf, verdictOf } from '../../../sim/run/verdict/verdict.ts';
@@ -19,7 +28,7 @@ const base: Scenario = {
   clients: 2,
   durationMs: 300,
   nemesis: { faults: [] },
-  *workload(client) {
+  *workload(client: Client) {
     yield* client.request(1, { f: client.number === 1 ? 'add' : 'read' });
   },
 };
@@ -56,7 +65,7 @@ describe('a filter beside one that has data', () => {
 
   it('needs data in only one run', () => {
     const given = withProperty({
-      *workload(client) {
+      *workload(client: Client) {
         yield* client.request(1, { f: 'read' });
         if (client.random.chance(1, 4)) yield* client.request(1, { f: 'add' });
       },
