@@ -1,6 +1,7 @@
 /**
  * Follows the test for which a test binary is running code, and counts the work of each. A goroutine belongs
  * to the test that has started it, even after that test's end. overlay/test_owners.go reports each switch.
+ * After that end, it passes to any open test that sends it a value or signals it, as a shared worker does.
  *
  * Work leaves out logging and garbage collection, so an added log line hardly changes it. A goroutine that
  * outlives its test, as a shared worker does, works for the test that ran last.
@@ -74,6 +75,12 @@ export class TestOwners {
         this.charged = this.lastOpen = this.owner.work;
         return this.owners.push(this.owner) - 1;
       },
+      takes_over: (sender: number, receiver: number) => {
+        const [isSenderOpen, isReceiverOpen] = [sender, receiver].map((id) =>
+          this.isOpen((this.owners[id] as Owner).name),
+        );
+        return Number(isSenderOpen === true && !isReceiverOpen);
+      },
       runs_for: (test: number, goroutine: number, isCounted: number) => {
         chargeJumps();
         // A subtest's goroutine does not count: it has called `new_test` by now.
@@ -99,6 +106,13 @@ export function editTestOwners(edit: Edit, ownFile: (folder: string, name: strin
   append('runtime/runtime2.go', /sim simGoroutine/, '; simTest uint32');
   append('runtime/proc.go', /simStartGoroutine\(newg, callergp\)/, '; simInheritTest(newg, callergp)');
   append('runtime/proc.go', /^func execute\(.*\{/m, ' simReportOwner(gp, gp.sim.free.depth);');
+  append('runtime/chan.go', /^func send\(.*\{/m, ' simHandOver(getg(), sg.g);');
+  append('runtime/chan.go', /^func recv\(.*\{/m, ' simHandOver(sg.g, getg());');
+  append(
+    'runtime/sema.go',
+    /^func readyWithTime\(.*\{/m,
+    ' if s.g.waitreason == waitReasonSyncCondWait { simHandOver(getg(), s.g) };',
+  );
   // `time.AfterFunc` starts its goroutine from the scheduler's stack.
   append('runtime/time.go', /^type timer struct \{/m, ' simTest uint32;');
   append('runtime/time.go', /^func \(t \*timer\) modify\(.*?\{/m, ' t.simTest = getg().simTest;');

@@ -15,6 +15,11 @@ func simNewTest(name string, goroutine uint32) uint32
 //go:wasmimport detcd runs_for
 func simRunsFor(test, goroutine uint32, isCounted bool)
 
+// simTakesOver returns 1 if the sender's test is open and the receiver's has ended.
+//
+//go:wasmimport detcd takes_over
+func simTakesOver(sender, receiver uint32) uint32
+
 var simHasTests bool
 
 //go:linkname simBeginTest
@@ -28,6 +33,17 @@ func simBeginTest(name string) {
 func simReportOwner(gp *g, freeDepth uint32) {
 	if simHasTests {
 		simRunsFor(gp.simTest, uint32(gp.goid), gp.sim.isUser && freeDepth == 0 && simRunnable.collector == 0)
+	}
+}
+
+// simHandOver gives a goroutine that has outlived its test to the test that sends it work.
+func simHandOver(sender, receiver *g) {
+	from, to := sender.simTest, receiver.simTest
+	if from == to || from == 0 || to == 0 || simTakesOver(from, to) == 0 {
+		return
+	}
+	if receiver.simTest = from; receiver == getg() {
+		simReportOwner(receiver, receiver.sim.free.depth)
 	}
 }
 

@@ -34,6 +34,12 @@ describe.runIf(hasGo)('a goroutine that ends the process', () => {
     expect(namesWith('passed', info)).toEqual(expect.arrayContaining(['TestBystander1', 'TestBystander2']));
   });
 
+  it('fails the test that has sent a shared worker its job, and not the one that has started it', () => {
+    const info = infoOf(load('owners', 'Shared'), 1);
+    expect(namesWith('failed', info)).toEqual(['TestSharedBreaks']);
+    expect(namesWith('passed', info)).toEqual(['TestSharedStarts']);
+  });
+
   it('does not erase the error of another test', () => {
     const info = infoOf(load('owners', 'Crowds|Complains'), 1);
     expect(namesWith('failed', info)).toEqual(['TestComplains', 'TestCrowds']);

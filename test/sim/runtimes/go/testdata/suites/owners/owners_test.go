@@ -50,6 +50,22 @@ func TestSubtest(t *testing.T) {
 // It has passed by the time of the panic.
 func TestLeak(t *testing.T) { go later(crash) }
 
+var jobs = make(chan func())
+
+func TestSharedStarts(t *testing.T) {
+	go func() {
+		for job := range jobs {
+			job()
+		}
+	}()
+	jobs <- func() {}
+}
+
+func TestSharedBreaks(t *testing.T) {
+	jobs <- func() { later(crash) }
+	wait(t)
+}
+
 var isCrowded bool
 
 func TestCrowds(t *testing.T) {
