@@ -13,10 +13,13 @@ export class OwnProperties {
   private readonly replaced: Replaced[] = [];
   private isInPlace = false;
 
-  /** Defines a property that only this process's turns see. If it has that property already, it keeps it. */
-  set(holder: object, key: PropertyKey, descriptor: PropertyDescriptor): void {
+  /**
+   * Defines a property that only this process's turns see, or hides one from them. If it has its own version
+   * already, it keeps that.
+   */
+  set(holder: object, key: PropertyKey, descriptor: PropertyDescriptor | undefined): void {
     if (this.replaced.some((each) => each.holder === holder && each.key === key)) return;
-    const added = { holder, key, other: { ...descriptor, configurable: true } };
+    const added = { holder, key, other: descriptor && { ...descriptor, configurable: true } };
     this.replaced.push(added);
     if (this.isInPlace) exchange(added);
   }

@@ -1,9 +1,10 @@
 /** Connects the bundle of a scenario's programs (node/bundler_program.ts) to the boot whose turn it is. */
 import { UsageError } from '../../../base/usage_error.ts';
 import { sealProcesses } from '../../../world/guard.ts';
-import { currentLoop } from '../event_loop.ts';
+import { currentLoop, type EventLoop } from '../event_loop.ts';
 import type { Boot } from './boot.ts';
 import { BootModules } from './boot_modules.ts';
+import { resetBuiltIns, restoreBuiltIns } from './built_in_objects.ts';
 import { createRequire } from './require.ts';
 import { redirectGlobals } from './thread_globals.ts';
 import { whileLoading } from './top_level.ts';
@@ -55,10 +56,20 @@ function currentBoot(): Boot {
  * Creates the host, and gives every callback program of this thread its own globals, even without a bundle.
  */
 export function createProgramHost(): ProgramHost {
-  sealProcesses(() => redirectGlobals(findBoot));
+  sealProcesses(() => {
+    const undoRedirects = redirectGlobals(findBoot);
+    return () => {
+      restoreBuiltIns();
+      undoRedirects();
+    };
+  });
   return {
     builtin: (name) => currentBoot().builtin(name),
-    createGlobal: () => currentBoot().global,
+    createGlobal() {
+      const boot = currentBoot();
+      resetBuiltIns(currentLoop() as EventLoop);
+      return boot.global;
+    },
     createRequire: (file) =>
       createRequire(
         currentBoot(),

@@ -78,7 +78,7 @@ const programs = {
   },
   exit({ log, exit }) {
     void (async () => { await null; exit(); })().catch(() => {});
-    void (async () => { await null; Math.ranAfterExit = true; })();
+    void (async () => { await null; Math.abs.ranAfterExit = true; })();
     return {};
   },
   async modules({ log, nowMs }) {
@@ -196,7 +196,7 @@ it('a program from a file runs its promises, and those of its packages', { tags:
   expect.soft(logsOf('handledLater')).toEqual([]);
   expect.soft(logsOf('unbundlable')).toEqual([]);
   run('exit');
-  expect.soft(Math).not.toHaveProperty('ranAfterExit');
+  expect.soft(Math.abs).not.toHaveProperty('ranAfterExit');
   // The second boot sees nothing that the first one has stored, and neither does detcd.
   expect.soft(logsOf('globals')).toEqual(['listener', '2,2,entry,x,1', 'listener', '2,2,entry,x,1']);
   expect

@@ -69,7 +69,7 @@ import v8 from 'node:v8';`,
         return error.name === 'UsageError';
       }
     };
-    Math.notRefused = ${JSON.stringify(namesOf('nodeOnly', 'refused'))}.filter((each) => !isRefused(each));
+    Math.abs.notRefused = ${JSON.stringify(namesOf('nodeOnly', 'refused'))}.filter((each) => !isRefused(each));
   },
   allowed({ log }) {
     const all = ${JSON.stringify(namesOf('pure', 'simulated'))};
@@ -122,9 +122,9 @@ const files = {
 
 it('each export is allowed or refused, as it is listed', { tags: 'slow' }, () => {
   const run = projectRunner(files);
-  onTestFinished(() => void Reflect.deleteProperty(Math, 'notRefused'));
+  onTestFinished(() => void Reflect.deleteProperty(Math.abs, 'notRefused'));
   expect(() => run('refused')).toThrow('which a callback program cannot use');
-  expect(Reflect.get(Math, 'notRefused')).toEqual([]);
+  expect(Reflect.get(Math.abs, 'notRefused')).toEqual([]);
   expect(run('allowed').logs).toEqual(['']);
 
   const [first, again, other] = ['1', '1', '2'].map((seed) => run('values', seed).logs);
