@@ -8,7 +8,9 @@
  *     a watch received    put(x, 1) of 2, put(x, 3) of 4        <- violation: revision 3 is missing
  *
  * If that list is not available, only contradictions within a watcher's own responses are found. The
- * guarantees that need the list are reported as `unknown`.
+ * guarantees that need the list are reported as `unknown`. So is one that a watch seems to break in a
+ * revision that changed a key twice, as upstream etcd lets a nested txn do: the API does not define those
+ * events.
  */
 import { type ByteString, emptyByteString, toText } from '../../../../core/base/bytes.ts';
 import { quoted } from './history/call_format.ts';
@@ -28,6 +30,7 @@ import {
   watchResponseKind,
 } from './history/etcd_history.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from '../../../checkers/linearizability/report.ts';
+import { writesTwice } from './api/rejections.ts';
 import type { Changes } from './store/changes.ts';
 import {
   msg,
@@ -64,22 +67,34 @@ export function checkWatches(
       compacted = Math.max(compacted, input.compact.revision);
   }
   const violations: WatchViolation[] = [];
+  const doubtful = new Set<WatchGuarantee>();
+  const isDoubtful = ({ guarantee, revision }: WatchViolation): boolean =>
+    changes === null
+      ? guarantee === 'unique' &&
+        operations.some(
+          ({ input, outcome }) => input.kind === 'txn' && outcome.status !== 'fail' && writesTwice([input]),
+        )
+      : changes.revision.some(
+          (each, at) => each === revision && changes.revision[changes.previous[at] as number] === revision,
+        );
   let events = 0;
   for (const watch of watches) {
     const reader = new WatchReader(watch, changes, compacted, time);
     const found = reader.read();
     events += reader.events;
-    if (found !== null) violations.push(found);
+    if (found === null) continue;
+    if (isDoubtful(found)) doubtful.add(found.guarantee);
+    else violations.push(found);
   }
   const undecided = changes === null && watches.length > 0;
-  const verdict = violations.length > 0 ? 'violation' : undecided ? 'unknown' : 'passed';
+  const verdict = violations.length > 0 ? 'violation' : undecided || doubtful.size > 0 ? 'unknown' : 'passed';
   const detail = msg('watch/events', '{events} of {watches}', {
     events: counted(events, 'event'),
     watches: countWatches(watches),
   });
   const checks = (Object.keys(watchGuarantees) as WatchGuarantee[]).map((guarantee): HistoryCheck => {
     const broken = violations.filter((each) => each.guarantee === guarantee).length;
-    const unknown = undecided && needChanges.includes(guarantee);
+    const unknown = doubtful.has(guarantee) || (undecided && needChanges.includes(guarantee));
     const status = broken > 0 ? 'violated' : unknown ? 'unknown' : 'passed';
     return {
       ...watchGuarantees[guarantee],
@@ -87,9 +102,11 @@ export function checkWatches(
       detail:
         broken > 0
           ? msg('watch/violations', '{detail}; broken on {broken}', { detail, broken: groupedCount(broken) })
-          : unknown
-            ? msg('watch/changes-unknown', 'the changes of the store are not known')
-            : detail,
+          : doubtful.has(guarantee)
+            ? msg('watch/changed-twice', 'a txn changed one key twice')
+            : unknown
+              ? msg('watch/changes-unknown', 'the changes of the store are not known')
+              : detail,
     };
   });
   return { verdict, checks, violations };

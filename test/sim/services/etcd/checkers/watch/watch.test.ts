@@ -5,6 +5,7 @@ import {
   checkStore,
   checkWatches,
   type EtcdHistory,
+  type EtcdOperation,
   type WatchEvent,
   type WatchRecord,
   type WatchResponse,
@@ -55,6 +56,35 @@ const mutants: Readonly<Record<string, Mutant>> = {
 };
 
 describe('watches', () => {
+  it.for([
+    ['one key twice', 'a', 'unknown'],
+    ['two keys', 'b', 'violation'],
+  ] as const)('that receive two events of a key, from a txn that changed %s', ([, second, verdict]) => {
+    const nested = (key: string) =>
+      ({ kind: 'txn', compares: [], success: [{ kind: 'put', key, value: '1' }], failure: [] }) as const;
+    const result = { kind: 'txn', succeeded: true, results: [{ kind: 'put' }] } as const;
+    const txn: EtcdOperation = {
+      id: 1,
+      process: 1,
+      callNs: 1,
+      callSequence: 1,
+      returnNs: 2,
+      returnSequence: 2,
+      input: { kind: 'txn', compares: [], success: [nested('a'), nested(second)], failure: [] },
+      outcome: {
+        status: 'ok',
+        output: { kind: 'txn', revision: 2, succeeded: true, results: [result, result] },
+      },
+    };
+    const event = { type: 'put', key: 'a', value: '1', modRevision: 2 } as const;
+    const responses = [{ kind: 'events', revision: 2, ns: 3, sequence: 3, events: [event, event] }] as const;
+    const watch = { id: 1, request: { key: 'a', startRevision: 2 }, callNs: 0, callSequence: 0, responses };
+    const changes = checkStore({ operations: [txn], watches: [] }, { stepsMax: 100 }).changes();
+    expect(changes?.count).toBe(2);
+    for (const known of [changes, null])
+      expect(checkWatches({ operations: [txn], watches: [watch] }, known).verdict).toBe(verdict);
+  });
+
   it('that receive the right events are accepted', { tags: 'slow' }, () => {
     let events = 0;
     for (let seed = 1; seed <= numRuns; seed++) {
