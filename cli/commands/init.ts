@@ -7,7 +7,14 @@ import { writeError } from '../../sim/files/errors.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { findInstalled } from '../../sim/runtimes/node/launch/project.ts';
 import { readProject } from '../init/project.ts';
-import { targetOf, testFiles, testSource, workloadFile, workloadSource } from '../init/template.ts';
+import {
+  targetOf,
+  testFiles,
+  testSource,
+  vitestConfigSource,
+  workloadFile,
+  workloadSource,
+} from '../init/template.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 
 /** Defines `detcd init`. */
@@ -34,6 +41,14 @@ function init(directory: string): number {
     ),
     writeNew(join(directory, workloadFile), workloadSource, 'the requests'),
   ];
+  if (target.usesVitest && existing === undefined)
+    lines.push(
+      writeNew(
+        join(directory, 'vitest.config.mjs'),
+        vitestConfigSource,
+        "detcd's plugin, for --watch and --changed",
+      ),
+    );
   const commands = [
     ...(relative('.', directory) === '' ? [] : [`cd ${shellQuote(directory)}`]),
     ...(findInstalled(resolve(directory), 'detcd') === undefined

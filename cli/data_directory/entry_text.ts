@@ -42,6 +42,16 @@ export function describeEntry(entry: Entry): EntryDescription {
   }
 }
 
+/** Whether an entry is a request of a kind that has a password, its hash or a token. */
+export function hasSecret(entry: Entry): boolean {
+  if (describeEntry(entry).kind !== 'request') return false;
+  for (const reader = new ProtobufReader(entry.data); reader.next(); reader.skip()) {
+    const [, fields = {}] = requestSchema[reader.field] ?? [];
+    if (Object.values(fields).some(([, format]) => format === 'secret')) return true;
+  }
+  return false;
+}
+
 const changeNames = ['add voter', 'remove', 'update', 'add learner'];
 
 function changeName(number: number): string {

@@ -12,7 +12,7 @@ import {
   findMember,
   type WalDump,
 } from '../data_directory/member_files.ts';
-import { describeEntry } from '../data_directory/entry_text.ts';
+import { describeEntry, hasSecret } from '../data_directory/entry_text.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { plural, type Style, styleFor } from '../../sim/report/format.ts';
@@ -24,13 +24,13 @@ export function defineDumpLogs(command: CliCommand): void {
   command
     .explain(
       `Prints the write-ahead log of a member: its files, snapshots, hard state and entries. DIR is a data
-      directory, its member/ or its member/wal. Nothing is changed. Passwords and their hashes are
-      hidden, except with --json. The values of keys are always shown.`,
+      directory, its member/ or its member/wal. Nothing is changed. Passwords, their hashes and
+      tokens are hidden. The values of keys are always shown.`,
     )
     .argument('<DIR>')
     .option('--start-index <INDEX>', 'begin with this entry', integer(0))
     .addOption(sharedOption('limit'))
-    .json("(with the entries' data in base64)")
+    .json("(with the entries' data in base64, or null if that has a secret and DETCD_REDACT is not 0)")
     .exitCodes(
       `0 the log and its snapshots are intact, 1 they are damaged (a torn tail counts), 2 a usage error`,
     )
@@ -152,7 +152,7 @@ function damageLines({ damage }: WalDump, style: Style): string[] {
 
 /**
  * Converts the dump for --json. Ids are hexadecimal, as in etcd. Each entry's raw data is included in base64,
- * without hiding passwords or tokens.
+ * unless it has a password or a token.
  */
 function logsJson(dump: LogsDump): unknown {
   const { wal, snaps } = dump;
@@ -166,7 +166,8 @@ function logsJson(dump: LogsDump): unknown {
     hardState: { ...wal.hardState, vote: hexId(wal.hardState.vote) },
     entries: shown.map(({ entry, replaced }) => {
       const { index, term, type, data } = entry;
-      return { index, term, type, replaced, ...describeEntry(entry), data: base64(data) };
+      const isHidden = process.env['DETCD_REDACT'] !== '0' && hasSecret(entry);
+      return { index, term, type, replaced, ...describeEntry(entry), data: isHidden ? null : base64(data) };
     }),
     entriesNotShown: more,
     damage: wal.damage,

@@ -17,6 +17,12 @@ export interface TestTarget {
   readonly command: string;
 }
 
+/** Without the plugin, `vitest --changed` would skip the test after a change of the service. */
+export const vitestConfigSource = `import { detcd } from 'detcd/vitest-plugin';
+
+export default { plugins: [detcd()] };
+`;
+
 /** Jest needs a flag to load the test, and vitest's configuration is code. node:test always works. */
 export function targetOf({ runner, hasVitestConfig }: Project): TestTarget {
   const usesVitest = runner === 'vitest' && !hasVitestConfig;

@@ -151,6 +151,12 @@ describe('detcd etcd dump-logs', () => {
     expect(text).toContain("\n  200000     1  empty: the first entry of a leader's term");
   });
 
+  it('has no data in JSON for the entries with a password or a token', () => {
+    const { out } = detcdHere('etcd', 'dump-logs', whole(), '--json');
+    const { entries } = JSON.parse(out) as { entries: { index: number; data: string | null }[] };
+    expect(entries.filter(({ data }) => data === null).map(({ index }) => index)).toEqual([15, 16]);
+  });
+
   it('loses only the entries after a truncation at any byte of the last file, and never throws', () => {
     const directory = damaged('cut-anywhere', () => {});
     const last = walFiles(directory).at(-1) as string;

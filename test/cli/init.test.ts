@@ -56,6 +56,11 @@ describe('the template', () => {
     ]);
   });
 
+  it("adds detcd's plugin if vitest runs the test", () => {
+    const { folder } = init({ 'package.json': { ...start, devDependencies: { vitest: '4' } } });
+    expect(readFileSync(join(folder, 'vitest.config.mjs'), 'utf8')).toContain('plugins: [detcd()]');
+  });
+
   it('does not choose among other scripts', () => {
     const { test } = init({ 'package.json': { scripts: { dev: 'node a.js', serve: 'node b.js' } } });
     expect(test).toMatch(/TODO: .*\(dev, serve\)[^]*script: 'TODO'/);

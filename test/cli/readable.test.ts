@@ -1,11 +1,22 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EntryType, makeEntry } from '../../core/raft/entry.ts';
-import { describeEntry } from '../../cli/data_directory/entry_text.ts';
+import { describeEntry, hasSecret } from '../../cli/data_directory/entry_text.ts';
 import { hexId, jsonText, quoted } from '../../cli/data_directory/readable.ts';
 import { message } from './member_directory.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+it('an entry has a secret if its request has a password or a token', () => {
+  const [put, authenticate, userAdd, userDelete, changePassword] = [4, 1012, 1100, 1101, 1103];
+  const has = (field: number): boolean =>
+    hasSecret(makeEntry(1, 1, EntryType.normal, message([field, message([1, 'a'], [2, 'b'])])));
+  expect([put, authenticate, userAdd, userDelete, changePassword].filter(has)).toEqual([
+    authenticate,
+    userAdd,
+    changePassword,
+  ]);
+});
 
 describe('bytes as text', () => {
   it('keeps text, escapes the rest', () => {
