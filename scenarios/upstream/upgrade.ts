@@ -11,7 +11,10 @@ const reachedGoal = (version: string): string => `the cluster version became ${v
 function* upgradeAll(nemesis: EtcdNemesis, version: string): Script {
   for (const member of nemesis.random.shuffle(nemesis.members)) {
     yield* nemesis.sleepBetween(200, 1000);
-    yield* nemesis.rollingUpgrade([member], version, { stepMs: nemesis.random.between(20, 200) });
+    yield* nemesis.rollingUpgrade([member], version, {
+      stepMs: nemesis.random.between(20, 200),
+      waitsForReady: false,
+    });
     if (nemesis.random.chance(1, 3)) yield* nemesis.bounce(member, nemesis.random.between(50, 500));
     yield* nemesis.untilCaughtUp(member);
   }

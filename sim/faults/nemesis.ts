@@ -91,16 +91,17 @@ export interface RandomFault {
 
 /** Options of `rollingUpgrade`. */
 export interface RollingUpgradeOptions {
-  /**
-   * The milliseconds between the end of one machine's old version and the next machine's upgrade (default
-   * 1,000).
-   */
+  /** The milliseconds to wait after each machine is ready (default 1,000). */
   readonly stepMs?: number;
+  /** If false, `stepMs` starts as soon as the old version has exited (default true). */
+  readonly waitsForReady?: boolean;
   /** The process to upgrade (default: each process that has the version). */
   readonly process?: string | undefined;
 }
 
-const rollingUpgradeSchema = z.strictObject({ stepMs: aDuration, process: z.string() }).partial();
+const rollingUpgradeSchema = z
+  .strictObject({ stepMs: aDuration, waitsForReady: z.boolean(), process: z.string() })
+  .partial();
 
 /** Selects I/O boundaries. A boundary must meet all the conditions that are given. */
 export interface BoundaryFilter {
@@ -855,8 +856,8 @@ export class Nemesis implements VerbHost {
 
   /**
    * Restarts the members one by one in random order, by default gracefully and at once. After each restart,
-   * waits until that member is running and meets its `ready` condition, or in etcd, until it has caught up
-   * and is healthy. It goes on after a timeout.
+   * waits until that member is running and meets its `ready` condition. In etcd it must have caught up and
+   * be healthy, and in Postgres and Redis the replicas must replicate again. It goes on after a timeout.
    */
   *rollingRestart(how: 'graceful' | 'crash' = 'graceful', downMs = 0): Script {
     checkArguments(
@@ -872,20 +873,30 @@ export class Nemesis implements VerbHost {
     for (const member of this.random.shuffle(this.members)) {
       if (how === 'graceful') yield* this.restartGracefully(member, downMs);
       else yield* this.bounce(member, downMs);
-      yield* this.untilCaughtUp(member, this.restartMsOf(member));
-      yield* until(() => this.group.isHealthy?.(member) ?? true, this.restartMsOf(member));
+      yield* this.awaitReady(member);
     }
+  }
+
+  private *awaitReady(member: number): Script {
+    yield* this.untilCaughtUp(member, this.restartMsOf(member));
+    yield* until(() => this.groupOf(member)?.isHealthy?.(member) ?? true, this.restartMsOf(member));
   }
 
   /**
    * Switches the machines to another of their `versions`, one by one in random order. After each, it waits
-   * until the old version has exited, and then for `stepMs`. To roll back, name the older version.
+   * until the new version is ready, as `rollingRestart` does, and then for `stepMs`. To roll back, name the
+   * older version.
    */
   *rollingUpgrade(machines: MachineList, version: string, options: RollingUpgradeOptions = {}): Script {
-    const { stepMs = 1000, process } = checkInput(rollingUpgradeSchema, options, 'rollingUpgrade');
+    const {
+      stepMs = 1000,
+      waitsForReady = true,
+      process,
+    } = checkInput(rollingUpgradeSchema, options, 'rollingUpgrade');
     for (const member of this.random.shuffle(this.machines(machines))) {
       this.upgrade(member, version, process);
       yield* until(() => !this.target(member, process).isTerminating, graceMsMax + 1);
+      if (waitsForReady) yield* this.awaitReady(member);
       yield* sleep(stepMs);
     }
   }

@@ -9,6 +9,7 @@
 import * as z from 'zod';
 import { machinesMax, nsPerMs } from '../../../core/limits.ts';
 import { checkInput, typeBy, UsageError, wholeNumber } from '../../base/input.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Script } from '../../world/script.ts';
 import type { SpawnedProcess } from '../machines/process_machine.ts';
@@ -75,8 +76,8 @@ export function processes<Of extends Parts>(parts: Of, options: ProcessesOptions
 /**
  * Runs one of several versions of a program on each machine. Versions may differ in their code, arguments
  * or environment. The machines start with the first, and are upgraded one by one while the other faults are
- * injected. An upgrade is SIGTERM followed by a start of the new version on the same disk. It is a fault like
- * any other, so it is recorded, replayed and shrunk.
+ * injected. An upgrade is SIGTERM followed by a start of the new version on the same disk, and the next waits
+ * until that is `ready`. It is a fault like any other, so it is recorded, replayed and shrunk.
  *
  * Throws UsageError for an invalid option, for a database, or for a part that has faults or parts of its own.
  *
@@ -96,13 +97,20 @@ export function versions<Of extends Parts>(parts: Of, options: VersionsOptions =
       const { instance, spawned } = createParts(context, parts, 'version');
       if (rollout === 'script') return instance;
       const process = spawned[0]?.name;
+      let isRollingOut = false;
       return {
         ...instance,
+        finalReads() {
+          if (isRollingOut) world.warn(describeUnfinished(context.name), { kind: 'unchecked' });
+          instance.finalReads?.();
+        },
         strategies(createNemesis) {
           const nemesis = createNemesis(`rollout/${context.name}/${process}`);
           const steps = planRollout(nemesis, context.members, Object.keys(parts), rollout === 'rollback');
           function* run(): Script {
+            isRollingOut = true;
             yield* rollOut(nemesis, steps, (world.faultsEndNs - nemesis.nowNs) / nsPerMs, process);
+            isRollingOut = false;
           }
           return [...(instance.strategies?.(createNemesis) ?? []), { name: 'rollout', isDrawn: true, run }];
         },
@@ -236,6 +244,15 @@ function combinedQuery(
   };
 }
 
+const describeUnfinished = (group: string): StructuredMessage =>
+  msg(
+    'versions/unfinished',
+    'The rollout of `{group}` did not finish. To test all of it, raise `durationMs`.',
+    {
+      group,
+    },
+  );
+
 type RolloutStep = readonly [machine: number, version: string];
 
 function planRollout(
@@ -261,8 +278,11 @@ function* rollOut(
   process: string | undefined,
 ): Script {
   const stepMs = Math.max(1, Math.floor(withinMs / (steps.length + 1)));
+  let dueNs = nemesis.nowNs;
   for (const [machine, version] of steps) {
-    yield* nemesis.sleepBetween(Math.ceil(stepMs / 4), stepMs);
+    // The time that the last step took counts towards the pause.
+    dueNs += nemesis.random.between(Math.ceil(stepMs / 4), stepMs) * nsPerMs;
+    yield* nemesis.sleep(Math.max(0, dueNs - nemesis.nowNs) / nsPerMs);
     const isShared = nemesis.processes(machine).length > 1;
     yield* nemesis.rollingUpgrade([machine], version, { stepMs: 0, ...(isShared && { process }) });
   }

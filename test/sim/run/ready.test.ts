@@ -154,6 +154,30 @@ describe('a rolling restart', { tags: 'slow' }, () => {
   });
 });
 
+describe('a rollout', { tags: 'slow' }, () => {
+  const rollOut = (durationMs: number) =>
+    simulated(files, (program) => {
+      const version = program('api.mjs', { ready: { port: 3000 }, env: { DELAY: '4000' } });
+      return {
+        machines: { api: versions({ v1: version, v2: version }, { count: 3 }) },
+        durationMs,
+        nemesis: { strategies: ['rollout'] },
+        failover: { api: false },
+      };
+    }).info;
+
+  it('upgrades the next replica only once the last is ready', () => {
+    const { faultSchedule, warnings } = rollOut(18_000);
+    const times = faultSchedule.filter(({ kind }) => kind === 'upgrade').map(({ atNs }) => atNs / 1e6);
+    expect(times.slice(1).map((atMs, at) => atMs - (times[at] as number) > 4000)).toEqual([true, true]);
+    expect(warnings).toBeUndefined();
+  });
+
+  it('is listed as unchecked if the faults end before it', () => {
+    expect(rollOut(5000).warnings).toMatchObject([{ messageId: 'versions/unfinished', kind: 'unchecked' }]);
+  });
+});
+
 describe('after the faults', () => {
   it.each<ReadyCondition>([{ port: 3000 }, { url: 'http://localhost:3000/' }, { log: 'serving' }])(
     'a restarted process must meet %o again',
