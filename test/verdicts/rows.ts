@@ -286,6 +286,56 @@ export const rows: readonly Row[] = [
       },`,
   },
   {
+    name: 'rollout-without-ready',
+    covers: ['properties hold', 'node'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    files: {
+      'app.cjs': `setTimeout(() => require('net').createServer().listen(80, () => console.log('serves', { more: 1 })), 1200);
+        process.on('SIGTERM', () => (console.log('serves', { more: -1 }), process.exit()));`,
+    },
+    preamble: `const version = node('./app.cjs', BROKEN ? {} : { ready: { port: 80 } });`,
+    scenario: `machines: { app: versions({ v1: version, v2: version }, { count: 2, rollout: 'script' }) },
+      durationMs: 7000, recoveryMs: 0,
+      *nemesis(nemesis) { yield* nemesis.sleep(1500); yield* nemesis.rollingUpgrade('app', 'v2'); },
+      check({ logs }) { let serving = 0; return logs('serves').every(({ more }) => (serving += more) > 0); },`,
+  },
+  {
+    name: 'graphql-errors-for-good',
+    covers: ['returns to normal', 'node', 'generator'],
+    outcome: 'failed',
+    cause: 'workload/serves-again',
+    files: server(
+      `response.end(BROKEN && isRestart ? '{"errors":[{"message":"no database"}]}' : '{"data":{}}');`,
+    ),
+    scenario: `machines: { ${app} }, ${polling} ${restarting('app')}`,
+  },
+  {
+    name: 'tls-is-unchecked',
+    covers: ['node'],
+    outcome: 'passed',
+    cause: 'TLS keys and certificates',
+    files: server(
+      'response.end();',
+      `if (BROKEN) require('tls').createServer({ key: 'x' }).listen(443, () => require('tls').connect(443));`,
+    ),
+    scenario: `machines: { ${app} }, ${polling} ${restarting('app')}`,
+  },
+  ...['Math', 'Array.prototype'].map((holder, isLazy): Row => ({
+    name: isLazy ? 'counts-on-a-prototype' : 'counts-on-math',
+    covers: ['fresh modules', 'callback'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    preamble: `const key = Symbol.for('counter');
+      if (BROKEN && ${!isLazy}) ${holder}[key] ??= { last: 0 };
+      function counter({ log, after, wallMs }) {
+        after(10, () => log('took', { id: BROKEN ? ++(${holder}[key] ??= { last: 0 }).last : wallMs() }));
+        return {};
+      }`,
+    scenario: `machines: { app: callback(counter, { count: 1 }) }, ${restarting('app')}
+      check: ({ logs }) => unique(logs('took'), 'id'),`,
+  })),
+  {
     name: 'changed-data-file',
     covers: ['data files', 'callback'],
     outcome: 'failed',

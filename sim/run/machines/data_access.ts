@@ -26,6 +26,8 @@ export interface ServedRequest {
   readonly origin: RequestOrigin;
   /** Set once the server has ended its response. */
   status?: number;
+  /** Whether its response is a GraphQL result with `errors`. */
+  hasErrors?: boolean;
   /** The number of its statements that the driver has not sent, because they have no connection. */
   unsent: number;
 }

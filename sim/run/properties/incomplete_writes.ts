@@ -109,11 +109,23 @@ function noteUnverifiedCommits(
   entries: readonly PolicyEntry[],
 ): void {
   const { oracleFailure } = dataAccessOf(world);
-  if (oracleFailure === undefined) return;
   const mustKeepWrites = (request: Request): boolean =>
     hasSucceeded(request) &&
     request.transactions.some(({ writes }) => writes.length > 0) &&
     decidingEntry({ request, property: acknowledged }, entries)[1] === 'fail';
+  // An embedded database has no port, and no record of its commits.
+  const mayHaveLostEmbedded = ({ host, transactions }: Request): boolean =>
+    host.hasEnded &&
+    transactions.some(({ connection, writes }) => connection.port === undefined && writes.length > 0);
+  if (world.counts.crashes > 0 && requests.some((each) => mayHaveLostEmbedded(each) && mustKeepWrites(each)))
+    world.warn(
+      msg(
+        'writes/embedded',
+        'A power loss may have undone acknowledged commits of SQLite. To find out, write a property that reads the data.',
+      ),
+      { kind: 'unchecked' },
+    );
+  if (oracleFailure === undefined) return;
   if (requests.some(mustKeepWrites)) world.leaveUndecided(acknowledged, oracleFailure);
   else world.warn(oracleFailure, { kind: 'unchecked' });
 }
@@ -149,7 +161,8 @@ function isDisturbed({ outcome, statements }: Transaction): boolean {
   return outcome === 'failed' || statements.some((each) => hasFailed(each) || !each.facts.result);
 }
 
-const hasSucceeded = ({ status }: Request): boolean => status !== undefined && status < 400;
+const hasSucceeded = ({ status, hasErrors }: Request): boolean =>
+  status !== undefined && status < 400 && hasErrors !== true;
 
 const isSettled = ({ transactions }: Request): boolean =>
   transactions.every(({ outcome, writes }) => outcome !== 'open' && (outcome !== 'inDoubt' || !writes[0]));
@@ -168,9 +181,12 @@ function findProblem(request: Request, variants: readonly Request['commits'][]):
   const { status, host } = request;
   // A rejection is the program's decision, but some handlers respond with 400 to any error.
   const hasLostConnection = request.failedWrites.some(({ facts }) => facts.result === undefined);
+  const hasReportedError = request.hasErrors === true && request.hadError;
   // A request without a status may still be running.
   const isInterrupted =
-    status === undefined ? host.hasEnded || request.hadError : status >= 500 || hasLostConnection;
+    status === undefined
+      ? host.hasEnded || request.hadError
+      : status >= 500 || hasLostConnection || hasReportedError;
   if (!isSettled(request)) return undefined;
   if (hasSucceeded(request)) return findUnkeptAcknowledgement(request, variants);
   return isInterrupted ? findHalfDone(request, variants) : undefined;

@@ -52,7 +52,7 @@ export class ProgramStart {
       return [{ executable: { program: this.path, args, env, replace } }];
     }
     const { commands, skipped } = this.plan(inputsOf(world), env);
-    for (const { program } of commands) warnIfStale(world, program);
+    for (const { program } of commands) warnIfStale(world, program, skipped.length > 0);
     for (const { script = '', part } of skipped)
       world.warn(
         msg(

@@ -5,7 +5,7 @@
  *     times      a source was written after all of the output, and not merely by a copy or a checkout
  *     content    the entry module's source has a string that no compiler removes, and the output lacks it
  *
- * They decide only a warning, so they are no input of the run.
+ * They decide only a warning, so they are no input of the run. Neither can prove that a build is current.
  */
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -37,16 +37,28 @@ interface Build {
   readonly entry?: string;
 }
 
-/** Adds a warning of the kind `stale` if `program` is the output of a build that is out of date. */
-export function warnIfStale(world: World, program: string): void {
+/**
+ * If `program` is the output of a build, warns that it is `stale`, or else lists that as `unchecked`.
+ * `isListed` says that the run lists a skipped build step anyway.
+ */
+export function warnIfStale(world: World, program: string, isListed = false): void {
   if (!javaScript.test(program) || program.split(sep).includes('node_modules')) return;
   withoutGuard(() => {
     try {
       const root = packageOf(program);
       const build = buildOf(root, program);
-      const changed = build && changedSource(root, program, build);
-      if (build === undefined || changed === undefined) return;
+      if (build === undefined || statOf(build.source) === undefined) return;
       const shown = (path: string): string => relative(root, path).replaceAll(sep, '/');
+      const changed = changedSource(root, program, build);
+      if (changed === undefined) {
+        const unverified = msg(
+          'node/build-unverified',
+          '{output} may not be built from the current source. detcd runs no build, so build before you test.',
+          { output: shown(build.output) },
+        );
+        if (!isListed) world.warn(unverified, { kind: 'unchecked' });
+        return;
+      }
       world.warn(
         msg(
           'node/stale-build',

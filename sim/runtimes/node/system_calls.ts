@@ -120,6 +120,8 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     },
     /** Adds a warning to the run. Equal warnings are listed once. */
     warn: (message: StructuredMessage, where: Located = {}): void => host.world.warn(message, where),
+    /** Lists something that a pass says nothing about. */
+    noteUnchecked: (message: StructuredMessage): void => host.world.warn(message, { kind: 'unchecked' }),
     reportObstacle: (obstacle: Omit<Obstacle, 'machine'>, where: Located = {}): void =>
       host.root.onUnsupported === null
         ? reportObstacle(host.world, { ...obstacle, machine: host.name }, where)

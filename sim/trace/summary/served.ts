@@ -25,13 +25,34 @@ export function httpStatusOf(response: unknown): number | undefined {
   return typeof code === 'number' && code >= 100 && code < 600 ? code : undefined;
 }
 
+/** The start of a text that may be the result of a GraphQL request. */
+export const graphQlStart = /^\s*\{\s*"(?:data|errors|extensions)"/;
+
+/** Whether a body, as text or parsed, is a GraphQL result with `errors`. Its status is usually 200. */
+export function hasGraphQlErrors(body: unknown): boolean {
+  if (typeof body === 'string') {
+    try {
+      return graphQlStart.test(body) && body.includes('"errors"') && hasGraphQlErrors(JSON.parse(body));
+    } catch {
+      return false;
+    }
+  }
+  const { errors } = Object(body) as { errors?: unknown };
+  return (
+    Array.isArray(errors) &&
+    typeof (errors[0] as { message?: unknown } | undefined)?.message === 'string' &&
+    Object.keys(body as object).every((key) => ['data', 'errors', 'extensions'].includes(key))
+  );
+}
+
 /** Classifies a response. `status` is that of the HTTP response from which it was made. */
 export function dispositionOf(response: unknown, status = httpStatusOf(response) ?? 0): Disposition {
   if (status >= 500 || status === 408 || status === 429) return 'errored';
-  const { error, err, ok, success } = Object(response) as Record<string, unknown>;
+  const { error, err, ok, success, body = response } = Object(response) as Record<string, unknown>;
   // Under a status of success, `error` may be data, such as the result of a job.
   if (error || err) return status === 0 ? 'errored' : 'rejected';
-  return status >= 400 || ok === false || success === false ? 'rejected' : 'succeeded';
+  const isRejected = status >= 400 || ok === false || success === false || hasGraphQlErrors(body);
+  return isRejected ? 'rejected' : 'succeeded';
 }
 
 /**

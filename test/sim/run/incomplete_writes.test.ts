@@ -27,6 +27,10 @@ const server = `const db = new (require('node:sqlite').DatabaseSync)('app.db');
       console.log('between');
       insert('audit', name);
     },
+    graphql(name, response) {
+      try { insert('notes', null); } catch {}
+      response.write(JSON.stringify({ data: null, errors: name === 'reports' ? [{ message: 'no' }] : [] }));
+    },
     swallowed() { try { insert('notes', null); } catch {} },
   };
   require('node:http').createServer(async (request, response) => {
@@ -77,6 +81,16 @@ function adviceFor(...args: Parameters<typeof runsFor>) {
   const entries = [...line.matchAll(/'([^']+)': '(\w+)'/g)].map(([, route, policy]) => [route, policy]);
   return { id: violation?.id, incompleteWrites: Object.fromEntries(entries) };
 }
+
+it('a pass after a power loss lists the commits of SQLite as unchecked', { tags: 'slow' }, () => {
+  function* nemesis(own: Nemesis) {
+    yield* own.sleep(550);
+    yield* own.bounce('api', 10);
+  }
+  expect(verdictFor(['/notes/ann'], { nemesis }).notes).toContainEqual(
+    expect.objectContaining({ kind: 'unchecked', messageId: 'writes/embedded' }),
+  );
+});
 
 describe('a request that a kill leaves half done', { tags: 'slow' }, () => {
   const paths = ['/notes/ann', '/notes/bob'];

@@ -6,7 +6,7 @@
 import { msg } from '../../../base/message.ts';
 import { formatHello, type Hello, parseHello } from '../../../world/tls.ts';
 import { internalBinding } from '../internals.ts';
-import { type Callback, notSimulatedStub, soon } from '../process.ts';
+import { type Callback, current, notSimulatedStub, soon } from '../process.ts';
 import { errno } from './addresses.ts';
 import {
   type Completion,
@@ -18,6 +18,10 @@ import {
 } from './stream_handle.ts';
 
 const { parseX509 } = internalBinding('crypto') as { parseX509: (bytes: Buffer) => { toLegacy(): object } };
+const unverified = msg(
+  'node/tls-unverified',
+  'TLS keys and certificates were not verified, because the handshake is simulated.',
+);
 const noEncryption = msg('node/advice-no-encryption', 'TLS connections have no keys');
 
 /** Stands in for OpenSSL's context. It parses nothing, so a placeholder does for a key or a certificate. */
@@ -210,6 +214,7 @@ export class TlsHandle extends StreamHandle {
   private establish(protocol: string | undefined): void {
     this.protocol = protocol;
     this.state = 'established';
+    current().system.send.noteUnchecked(unverified);
     this.onhandshakedone();
     this.flush();
     if (this.received !== '') this.deliver(Buffer.from(this.received, 'latin1'));

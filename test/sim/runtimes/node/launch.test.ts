@@ -239,7 +239,7 @@ it.for(['dist/main.js', 'dist/lib/main.js'])('warns if the sources are newer tha
     const scenario = scenarioOf({}, { machines: { app: node(folder) }, durationMs: 100 });
     return (runScenario({ scenario, seed: '1' }).info.warnings ?? []).map(({ messageId }) => messageId);
   };
-  expect(warnings()).toEqual([]);
+  expect(warnings()).toEqual(['node/build-unverified']);
   for (const path of [main, dirname(main)]) utimesSync(join(folder, path), 1, 1);
   expect(warnings()).toEqual(['node/stale-build']);
 });
