@@ -293,7 +293,8 @@ export class Nemesis implements VerbHost {
 
   /**
    * Calls `inject`, and silently skips those of its faults that are impossible or change nothing:
-   * `nemesis.ifPossible(() => nemesis.pause('worker'))`. It does not cover a step that needs `yield*`.
+   * `nemesis.ifPossible(() => nemesis.pause('worker'))`. With `yield*`, it allows a refusal of `addMember` or
+   * `admin`, but covers no other step.
    */
   ifPossible<Result>(inject: () => Result): Result {
     checkArguments('ifPossible', { inject }, { inject: syncFunction });
