@@ -1,7 +1,7 @@
 /**
  * Keeps a scenario's modules from changing the real computer more than once. detcd evaluates them again for
  * each run, boot and thread, and an experiment even forces their branches. So the calls of `node:fs`,
- * `node:child_process` and `process` depend on who makes them:
+ * `node:child_process`, `node:sqlite` and `process` depend on who makes them:
  *
  *     the caller             a read             any other call
  *     the scenario's load    real               real, and its result is recorded
@@ -19,6 +19,7 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { resolve } from 'node:path';
 import thread from 'node:process';
+import type * as Sqlite from 'node:sqlite';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
@@ -35,6 +36,7 @@ interface Call {
   /** The function, as in `rmSync of node:fs`. */
   readonly api: string;
   readonly name: string;
+  readonly self: unknown;
   readonly args: readonly unknown[];
   readonly perform: () => unknown;
 }
@@ -52,6 +54,7 @@ const reads = new Map<string, HostInput['kind'] | null>([
 ]);
 /** The reads whose results are plain data. */
 const recordableReads = new Set(['readFileSync', 'readdirSync', 'existsSync']);
+const usesOfDatabase = ['exec', 'prepare', 'applyChangeset', 'createTagStore'];
 const changesOfProcess = ['kill', 'abort', 'chdir', 'execve'];
 /** A recorded `openSync` returns this. No real file has it, so a call that uses it cannot reach one. */
 const recordedDescriptor = 2 ** 30;
@@ -60,7 +63,12 @@ const callsMax = 100_000;
 
 const kindOfRead = (name: string) => reads.get(name.replace(/Sync$/, ''));
 
-function isRead({ name, args: [first, second] }: Call): boolean {
+function isRead({ api, name, self, args: [first, second] }: Call): boolean {
+  if (api.startsWith('Database.'))
+    return (
+      (self as Sqlite.DatabaseSync).location() === null ||
+      (name === 'prepare' && /^\s*select\b/i.test(String(first)))
+    );
   // Node prints to a file with `writeSync`.
   if (name === 'writeSync') return first === 1 || first === 2;
   if (kindOfRead(name) === undefined) return false;
@@ -192,7 +200,7 @@ function replayPolicy(): Policy {
     if (isRead(call)) return (track(call), call.perform());
     const problem = isRecordable(call)
       ? 'but its load did not, with these arguments. Use the same path or command each time, after the import of detcd'
-      : 'whose result cannot be recorded. Use a synchronous function';
+      : `whose result cannot be recorded. ${call.api.endsWith('sqlite') ? "Open the database ':memory:', or only prepare a SELECT" : 'Use a synchronous function'}`;
     throw (
       state.refuseProgram(call.api) ??
       new UsageError(
@@ -260,7 +268,7 @@ function wrap(holder: object, names: readonly string[], apiOf: (name: string) =>
     if (typeof original !== 'function' || !/^[a-z]/.test(name)) continue;
     const api = apiOf(name);
     const apply = (target: typeof original, self: unknown, args: unknown[]): unknown => {
-      const call: Call = { api, name, args, perform: () => Reflect.apply(target, self, args) };
+      const call: Call = { api, name, self, args, perform: () => Reflect.apply(target, self, args) };
       if (state.isInCall && isRead(call)) return call.perform();
       return exclusively(() => (state.policies.getStore() ?? defaultPolicy)(call));
     };
@@ -275,6 +283,10 @@ function install(): void {
   for (const [id, module] of Object.entries(modules))
     wrap(module, Object.keys(module), (name) => `${name} of node:${id}`);
   wrap(thread, changesOfProcess, (name) => `process.${name}`);
+  // SQLite writes without `node:fs`. Node would not update the named imports of its class, and a flag can
+  // remove it.
+  const sqlite = thread.getBuiltinModule('node:sqlite') as typeof Sqlite | undefined;
+  wrap(sqlite?.DatabaseSync.prototype ?? {}, usesOfDatabase, (name) => `Database.${name} of node:sqlite`);
   syncBuiltinESMExports();
 }
 

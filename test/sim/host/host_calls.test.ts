@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, it } from 'vitest';
 import { bin } from '../../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';
@@ -116,6 +117,27 @@ export default { machines: { etcd: etcd({ members: 1 }) }, durationMs: 100 };`;
       output: expect.stringMatching(/main\.mjs:3.*appendFileSync of node:fs/s),
     });
     expect(readdirSync(folder).filter((name) => name.startsWith('mark-'))).toHaveLength(1);
+  });
+
+  it('is not changed through SQLite, by a later evaluation or by a program', () => {
+    const main = `import { etcd } from 'detcd';
+import { DatabaseSync } from 'node:sqlite';
+new DatabaseSync(':memory:').exec('create table marks (id)');
+const database = new DatabaseSync('real.db');
+database.prepare('select 1').get();
+database.exec('create table if not exists marks (id); insert into marks values (1)');
+export default { machines: { etcd: etcd({ members: 1 }) }, durationMs: 100 };`;
+    const script = `import { DatabaseSync } from 'node:sqlite';
+import { callback, run } from 'detcd';
+const program = () => (new DatabaseSync('real.db').prepare('insert into marks values (2)').run(), {});
+run({ machines: { app: callback(program, { sharesVariables: true }) }, durationMs: 100 });`;
+    const folder = project({ 'main.mjs': main, 'script.mjs': script });
+    expect(node(folder, bin, 'run', './main.mjs').output).toMatch(
+      /main\.mjs:6.*Database.exec of node:sqlite/s,
+    );
+    expect(node(folder, 'script.mjs').output).toContain('the program calls Database.prepare of node:sqlite');
+    using database = new DatabaseSync(join(folder, 'real.db'));
+    expect(database.prepare('select id from marks').all()).toEqual([{ id: 1 }]);
   });
 
   it('is not changed by a program that was passed as an object', () => {
