@@ -30,6 +30,9 @@ export function findChange(
     const [was, is] = [JSON.stringify(last[field]), JSON.stringify(session[field])];
     if (was !== is) return `${field} was ${was ?? 'not given'}, but now it is ${is ?? 'not given'}`;
   }
+  // Its entry may have been edited or deleted since, which no fingerprint shows.
+  const untried = earlier.results.find((each) => each.untried !== undefined);
+  if (untried !== undefined) return `the stored failure of seed ${untried.seed} could not be tried`;
   const fingerprints = fingerprintsIn([earlier]);
   const known = [...subjects].filter(([name]) =>
     earlier.sessions.some((each) => each.scenarios.includes(name)),

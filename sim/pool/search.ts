@@ -87,9 +87,9 @@ export async function search<Confirmed>(
   const resumed = new Set(earlier.map(runKey));
   const storedOf = new Map(subjects.map(({ scenario, stored }) => [scenario.name, stored]));
   const record = (result: SwarmResult): void => {
+    const credited = storedOf.get(result.scenario)?.creditTo(result) ?? result;
     // A stored seed runs again even if the search resumes.
-    if (result.passed && resumed.has(runKey(result))) return;
-    log?.add(storedOf.get(result.scenario)?.creditTo(result) ?? result);
+    if (!result.passed || credited.untried !== undefined || !resumed.has(runKey(result))) log?.add(credited);
   };
   const startMs = performance.now();
   let schedule: Schedule<Confirmed>;

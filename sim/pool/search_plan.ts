@@ -28,7 +28,7 @@ export interface StoredFailures {
   findUntried(): StructuredMessage[];
   /** The passing runs of the replays that count for the verdict. */
   readonly passes: readonly RunResult[];
-  /** Adds what `passes` have shown to a result, because a results file lacks them. */
+  /** Adds what the replays have shown to a result, because a results file lacks them. */
   creditTo(result: SwarmResult): SwarmResult;
 }
 

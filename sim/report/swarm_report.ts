@@ -143,6 +143,7 @@ export function collect(
   const parallel = variants.length === 0 ? files : [{ results: all, elapsedMs: totalMs }];
   const gaps = [
     ...givenGaps,
+    ...counted.results.flatMap(({ untried = [] }) => untried),
     ...conflictsIn(files),
     ...(missing.length === 0 ? [] : [msg('verdict/missing', 'missing: {missing}', { missing })]),
     ...(files.some(({ isCutShort }) => isCutShort) ? [interrupted] : []),

@@ -196,6 +196,8 @@ export interface SwarmResult extends RunResult, ServiceOverrides {
   readonly strategies?: readonly string[];
   /** Set if the seed itself passed, and this is the run in which a stored failure of it recurred. */
   readonly hasRecurred?: true;
+  /** A reason for each stored failure of the seed that could not be tried. Only a results file has them. */
+  readonly untried?: readonly StructuredMessage[];
   /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];
 }

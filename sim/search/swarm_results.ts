@@ -168,6 +168,7 @@ const runSchema = z.object({
   knownFailures: knownFailureCountsSchema.optional(),
   strategies: strings.optional(),
   hasRecurred: z.literal(true).optional(),
+  untried: arrayOf(messageSchema).optional(),
   failures: arrayOf(
     violationSchema.extend({
       signature: z.string(),

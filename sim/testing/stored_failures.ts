@@ -101,7 +101,9 @@ export class FailureStore {
     return undefined;
   }
 
-  /** Says that the failing run has a fault which its entry does not list. Undefined if there is no such run. */
+  /**
+   * Says that the failing run has a fault which its entry does not list. Undefined if there is no such run.
+   */
   describeRecurrence(): string | undefined {
     const hasAddedCheck = [...this.replays].some(
       ([entry, { failing }]) =>
@@ -113,10 +115,12 @@ export class FailureStore {
     return `with the faults in ${relative('.', this.path)}, and a minority partitioned in the recovery phase. If the failure never needed that partition, delete its \`mayNeedMajorityCheck\``;
   }
 
-  /** Returns a reason for each entry that could not be tried. They make the test inconclusive. */
-  findUntried(): StructuredMessage[] {
+  /**
+   * Returns a reason for each entry that could not be tried, of one seed or of all. They are inconclusive.
+   */
+  findUntried(seed?: string): StructuredMessage[] {
     return [...this.replays].flatMap(([entry, { obstacle }]) => {
-      if (obstacle === undefined) return [];
+      if (obstacle === undefined || (seed !== undefined && seed !== seedOf(entry))) return [];
       return msg(
         'stored/untried',
         '{place}: the stored failure of seed {seed} could not be tried, because {reason}. Edit the entry, or delete it',

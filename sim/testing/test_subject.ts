@@ -27,7 +27,10 @@ export function storedFailuresOf(
       script.search(seeded, (number) => onStep(`moving the script's faults, run ${number}`)),
     findUntried: () => store.findUntried(),
     passes: script.passes,
-    creditTo: (result) => script.creditTo(result),
+    creditTo(result) {
+      const untried = store.findUntried(result.seed);
+      return { ...script.creditTo(result), ...(untried.length > 0 && { untried }) };
+    },
   };
 }
 
