@@ -11,6 +11,7 @@ import type { EventLoop } from '../event_loop.ts';
 import { type Boot, defineLazy, type Exports, realModule } from './boot.ts';
 import { createGlobal } from './global_object.ts';
 import { instancesOf } from './node_instances.ts';
+import { callOnOutput } from './output_descriptors.ts';
 import { refusal, refusingFunction, refusingValue } from './refusals.ts';
 import { simulated } from './simulated.ts';
 import { callOfTopLevel } from './top_level.ts';
@@ -69,7 +70,7 @@ export class BootModules implements Boot {
     const source = isInstance ? this.instance(id) : neverLoaded.test(id) ? {} : realModule(id);
     const own = isInstance ? source : (simulated[id]?.(this) ?? {});
     const onUse = (name: string, args: unknown[]): unknown => {
-      const allowed = callOfTopLevel(id, name, args);
+      const allowed = callOnOutput(this, id, name, args) ?? callOfTopLevel(id, name, args);
       if (allowed !== undefined) return allowed.result;
       throw refusal(this, id, name, classes.get(name.replace(/\..*/, '')));
     };
