@@ -15,10 +15,9 @@ import { relative } from 'node:path';
 import { messageOfError } from '../base/message.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { findChanged, type HostInput } from '../host/inputs.ts';
-import { runScenario } from '../run/run.ts';
 import type { Scenario } from '../run/scenario/scenario.ts';
-import { callback, type Machine } from '../runtimes/callback/callback.ts';
 import { currentLoop, type EventLoop } from '../runtimes/callback/event_loop.ts';
+import type { ShellView } from '../runtimes/callback/modules/top_level.ts';
 import { type LibraryCall, placeOfCall, setBootCollector } from './library_calls.ts';
 import {
   type EvaluateBundle,
@@ -31,12 +30,12 @@ import {
 } from './program_bundle.ts';
 import { programHost } from './program_modules.ts';
 import { readBundle, writeBundle } from './scenario_bundle.ts';
-import { withDefaults } from './scenario_schema.ts';
 import { checkSharedVariables } from './shared_variables.ts';
 import { fromSameSources, importsOwnFile, readSources } from './sources.ts';
 import { inert, TestCollection, type TestInSuite } from './test_collection.ts';
 import { findTest, parseTestPath } from './test_file.ts';
 import { findFlagObstacle } from './test_modules.ts';
+import { type Trial, tryBoot } from './trial_boot.ts';
 import { findVitestObstacle, runningVitestTest } from './vitest_modules.ts';
 
 /** The receiver of the scenario: the address of a `simTest`, or a call of the library. */
@@ -153,52 +152,28 @@ function bundleCaller(target: Target, loaded?: readonly HostInput[]): string {
   return path;
 }
 
-/** Calls `evaluate` in the boot of a machine that belongs to no real run. Throws what it throws. */
-function bootOnce(evaluate: () => Scenario, env: Scenario['env']): Scenario {
-  let outcome: { readonly scenario: Scenario } | { readonly error: unknown } | undefined;
-  const program = (machine: Machine): object => {
-    try {
-      const scenario = evaluate();
-      // The process may still crash in this turn.
-      machine.after(0, () => (outcome ??= { scenario }));
-    } catch (error) {
-      outcome ??= { error };
-    }
-    machine.after(1, () => machine.exit());
-    return {};
-  };
-  const machines = { trial: callback(program, { count: 1 }) };
-  const fields = { machines, ...(env && { env }), nemesis: { faults: [] }, durationMs: 5000, recoveryMs: 0 };
-  runScenario({ scenario: { ...withDefaults(fields, 'trial'), rejectsVacuousPass: false }, seed: '1' });
-  if (outcome === undefined) throw new UsageError('its code ended the process');
-  if ('error' in outcome) throw outcome.error;
-  return outcome.scenario;
-}
-
 /** Returns the programs of a `simTest` from the bundle that another thread has tried. */
-export function programsOfBundle(target: Target, path: string): Programs {
-  return programsFrom(path, (evaluate) => new CallerEvaluation(target, false).run(evaluate));
+export function programsOfBundle(target: Target, path: string, view?: ShellView): Programs {
+  const scenarioIn = (evaluate: EvaluateBundle) => new CallerEvaluation(target, false).run(evaluate);
+  return programsFrom(entryOf(target), path, scenarioIn, view);
 }
 
 /** Throws UsageError only if the scenario is wrong. */
 function tryBundle(target: Target, findBundle: () => string, env: Scenario['env']): Programs {
   let path: string;
-  let scenario: Scenario;
+  let trial: Trial;
   try {
     path = findBundle();
     const evaluate = requireBundle(path);
-    scenario = bootOnce(
-      () => programHost.whileLoading(() => new CallerEvaluation(target, true).run(evaluate)),
-      env,
-    );
+    trial = tryBoot(entryOf(target), () => new CallerEvaluation(target, true).run(evaluate), env);
   } catch (error) {
     const [problem] = messageOfError(error)
       .message.replace(/:\n/, ': ')
       .split(/\. |\.?(?:\n|$)/);
     return sharedPrograms(`detcd cannot evaluate ${relative('.', entryOf(target))} again: ${problem}`);
   }
-  checkSharedVariables(relative('.', entryOf(target)), readBundle(path), scenario);
-  return programsOfBundle(target, path);
+  checkSharedVariables(relative('.', entryOf(target)), readBundle(path), trial.scenario);
+  return programsOfBundle(target, path, trial.view);
 }
 
 /**

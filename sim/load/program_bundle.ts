@@ -4,15 +4,18 @@
  */
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { ignoringErrors } from '../files/leftovers.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import type { ProgramOrigin } from '../run/scenario/origin.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario/scenario.ts';
 import type { Sharing } from '../run/scenario/service.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
+import { type ShellView, withShellView } from '../runtimes/callback/modules/top_level.ts';
 import { writeProbedBundle } from './probed_bundle.ts';
-import { programHost } from './program_modules.ts';
+import type { programHost } from './program_modules.ts';
 import { readBundle, useSourceMaps } from './scenario_bundle.ts';
 import { isSelfContained } from './shared_variables.ts';
+import { closedView, tryBoot } from './trial_boot.ts';
 
 /** The function of a bundle. Only that of a caller's file takes a `runner` (caller_programs.ts). */
 export type EvaluateBundle = (host: typeof programHost, runner?: object) => unknown;
@@ -45,13 +48,29 @@ export function sharedPrograms(problem?: string): Programs {
   return { source: { problem }, origin: { sharing: sharingOf(problem) } };
 }
 
+type ScenarioIn = (evaluate: EvaluateBundle) => unknown;
+
+function findView(file: string, path: string, scenarioIn: ScenarioIn): ShellView {
+  const evaluate = requireBundle(path);
+  const mayReadShell = /\b(?:env|argv|parseArgs|cwd)\b/.test(readBundle(path));
+  // If the trial throws, so does the first real boot, which reports the error.
+  const tryIt = () => tryBoot(file, () => scenarioIn(evaluate) as Scenario).view;
+  return (mayReadShell ? ignoringErrors(tryIt) : undefined) ?? closedView(file);
+}
+
 /**
- * Returns the programs that `scenarioIn` gets from the bundle at `path`. Their scenario has been validated.
+ * Returns the programs that `scenarioIn` gets from the bundle of `file`, which is at `path`. Their scenario
+ * has been validated. By default, a trial settles their `view`.
  */
-export function programsFrom(path: string, scenarioIn: (evaluate: EvaluateBundle) => unknown): Programs {
+export function programsFrom(
+  file: string,
+  path: string,
+  scenarioIn: ScenarioIn,
+  view = findView(file, path, scenarioIn),
+): Programs {
   const reloadFrom = (bundle: string): (() => CompleteScenario['machines']) => {
     const evaluate = requireBundle(bundle);
-    return () => (programHost.whileLoading(() => scenarioIn(evaluate)) as CompleteScenario).machines;
+    return () => (withShellView(view, () => scenarioIn(evaluate)) as CompleteScenario).machines;
   };
   return {
     source: { bundle: path },

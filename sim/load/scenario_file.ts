@@ -115,7 +115,7 @@ export async function importPrograms(address: string): Promise<Programs> {
 function programsOf(address: string, path: string): Programs {
   const { file } = splitParameters(address);
   return withLoadErrors(file, () =>
-    programsFrom(path, (evaluate) =>
+    programsFrom(file, path, (evaluate) =>
       scenarioIn(
         address,
         defaultExport(

@@ -133,6 +133,52 @@ describe('each boot has new modules', { tags: 'slow' }, () => {
   });
 });
 
+describe('the shell chooses the program that boots', { tags: 'slow' }, () => {
+  const files = {
+    'config.mjs': `export const ofConfig = process.env.NO_COLOR === '1';
+      export const isSet = (name) => process.env[name] === '1';`,
+    'programs.mjs': `import { callback, none } from 'detcd';
+      export const [broken, fixed] = [({ log }) => (log('lost'), {}), () => ({})];
+      export const configured = (isBroken) => (machine) => (isBroken ? broken(machine) : {});
+      export const scenarioOf = (program) => ({
+        machines: { a: callback(program, { count: 1 }) },
+        durationMs: 100,
+        nemesis: { faults: [] },
+        check: ({ logs }) => none(logs('lost')),
+      });`,
+  };
+  const imports = `import { isSet, ofConfig } from './config.mjs';
+    import { broken, configured, fixed, scenarioOf } from './programs.mjs';`;
+
+  it('in a script, however that reads it', () => {
+    const script = `${imports} ${printing}
+      import { parseArgs } from 'node:util';
+      import { run } from 'detcd';
+      const choosing = { ofConfig, helper: isSet('NO_COLOR'), list: { ...process.env }.NO_COLOR, unset: isSet('NEVER') };
+      for (const [name, isBroken] of Object.entries(choosing)) print(name, run(scenarioOf(isBroken ? broken : fixed)));
+      const { bug } = parseArgs({ strict: false }).values;
+      const configuring = { argv: process.argv[2] === '--bug', parsed: bug, has: 'NO_COLOR' in process.env };
+      for (const [name, isBroken] of Object.entries(configuring)) print(name, run(scenarioOf(configured(isBroken))));`;
+    const { output, results } = runNode(['a.mjs', '--bug'], { ...files, 'a.mjs': script });
+    const failed = (...names: string[]) => names.map((name) => `${name} scenario/check`);
+    expect(results, output).toEqual([
+      ...failed('ofConfig', 'helper', 'list'),
+      'unset passed',
+      ...failed('argv', 'parsed', 'has'),
+    ]);
+  });
+
+  it.for(['ofConfig ? broken : fixed', 'configured(process.env.NO_COLOR)'])(
+    'in the threads of a swarm, if a file that does not import detcd has %s',
+    (program) => {
+      const main = `${imports} export default scenarioOf(${program});`;
+      const args = [cli, 'swarm', './a.mjs', '--seeds', '2', '--jobs', '2', '--json'];
+      const { output } = runNode(args, { ...files, 'a.mjs': main });
+      expect(output).toContain('2 of 2 runs failed');
+    },
+  );
+});
+
 describe('without new modules, a restart is inconclusive', { tags: 'slow' }, () => {
   it('if the code before the run waits for a timer', () => {
     const { output, results } = runNode(['a.mjs'], {

@@ -24,7 +24,7 @@ import {
 } from '../../javascript/process.ts';
 import { type Boot, defineLazy, type Exports } from './boot.ts';
 import { refusalOfGlobal } from './refusals.ts';
-import { workingDirectory, withScenarioVariables } from './top_level.ts';
+import { isLoading, scenarioArguments, workingDirectory, withScenarioVariables } from './top_level.ts';
 
 type Api = EventEmitter & Exports;
 
@@ -135,7 +135,11 @@ export function createProcess(boot: Boot): object {
   for (const name of refusedMembers) api[name] = refuse(name);
   Object.assign(api, describingMembers(), endingMembers(boot, api), {
     env: environmentOf(withScenarioVariables(boot.variables)),
-    argv: [execPath],
+    binding(): never {
+      // lodash and iconv-lite probe for it when they load, and catch an ordinary error.
+      if (isLoading()) throw new Error('process.binding is not available to a callback program');
+      return refuse('binding')();
+    },
     execArgv: [],
     pid: host.pid,
     ppid: 1,
@@ -158,6 +162,15 @@ export function createProcess(boot: Boot): object {
     _rawDebug: (...args: unknown[]) => host.log(format(...args), { level: 'error' }),
     getBuiltinModule: (name: string) =>
       (boot.builtin('module')['isBuiltin'] as Callable)(name) === true ? boot.builtin(name) : undefined,
+  });
+  const argv = [execPath];
+  Object.defineProperty(api, 'argv', {
+    get: () => scenarioArguments() ?? argv,
+    set(value: unknown) {
+      Object.defineProperty(api, 'argv', { value, writable: true });
+    },
+    enumerable: true,
+    configurable: true,
   });
   defineLazy(api, 'allowedNodeEnvironmentFlags', () => thread.allowedNodeEnvironmentFlags);
   defineLazy(api, 'stdout', () => createOutput(boot, 1, 'info'));

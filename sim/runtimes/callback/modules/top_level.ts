@@ -3,15 +3,16 @@
  * gets what that load got:
  *
  * - Any module gets the results of its synchronous calls of `node:fs` and `node:child_process`.
- * - A module that imports detcd configures the scenario, as in `callback(process.env.BUG ? broken : fixed)`.
- *   It also gets the real working directory, and the shell's variables apart from credentials.
+ * - The scenario's file and any module that imports detcd configure the scenario, as in
+ *   `callback(process.env.BUG ? broken : fixed)`. They also get the real working directory and command line,
+ *   and the shell's variables apart from credentials.
  *
- * The program's functions and its other modules see only the machine.
+ * The program's functions see only the machine. So do its other modules, unless the `ShellView` is open.
  */
 import thread from 'node:process';
 import { asLaterEvaluation } from '../../../host/host_calls.ts';
 import { inputsOf, recordIn } from '../../../host/inputs.ts';
-import { framesOf, readSourceLines } from '../../../run/world/location.ts';
+import { framesOf, readSourceLines, type StackFrame } from '../../../run/world/location.ts';
 import { isSensitiveName } from '../../../trace/redaction/sensitive_names.ts';
 import { withoutGuard } from '../../../world/guard.ts';
 import { currentStack } from '../../../world/real_work.ts';
@@ -22,7 +23,29 @@ import { realModule } from './boot.ts';
 /** The working directory of a program, as under `node()`. At the top level, it stands for the real one. */
 const home = '/app';
 
+/** The part of the shell that the top level of one bundle's modules can read. */
+export interface ShellView {
+  /** The scenario's file, as `nameProjectFile` names it. */
+  readonly entry: string;
+  /** Whether all of the user's own modules can read it, and can list its variables. */
+  readonly isOpen: boolean;
+  /** Called when a module misses something that an open view would give it. */
+  readonly onHidden?: () => void;
+}
+
 let loading = false;
+let view: ShellView | undefined;
+
+/** Calls a function that evaluates modules, which see the shell in this way. */
+export function withShellView<Result>(given: ShellView, evaluate: () => Result): Result {
+  const outer = view;
+  view = given;
+  try {
+    return whileLoading(evaluate);
+  } finally {
+    view = outer;
+  }
+}
 
 /** Whether a boot is evaluating modules. */
 export const isLoading = (): boolean => loading;
@@ -39,25 +62,52 @@ export function whileLoading<Result>(evaluate: () => Result): Result {
   }
 }
 
-function isCalledByScenario(): boolean {
-  if (!loading) return false;
-  const [caller] = framesOf(currentStack());
-  if (caller === undefined || caller.isDependency) return false;
-  const lines = withoutGuard(() => recordIn(null, () => readSourceLines(caller.source))) ?? [];
+function configuresScenario({ source }: StackFrame): boolean {
+  if (source.file === view?.entry) return true;
+  const lines = withoutGuard(() => recordIn(null, () => readSourceLines(source))) ?? [];
   return lines.some((line) => /^(?!import type).*\b(?:from|require\()\s*['"]detcd['"/]/.test(line));
 }
 
+/** Whether the code of this frame can read the shell. To list its variables takes an open view. */
+function seesShell(frame: StackFrame | undefined, isListing = false): boolean {
+  if (frame === undefined || frame.isDependency) return false;
+  if (view?.isOpen === true || (!isListing && configuresScenario(frame))) return true;
+  view?.onHidden?.();
+  return false;
+}
+
+const callers = (): StackFrame[] => (loading ? framesOf(currentStack()) : []);
+
 /** Implements `process.cwd`. */
-export const workingDirectory = (): string => (isCalledByScenario() ? thread.cwd() : home);
+export const workingDirectory = (): string => (seesShell(callers()[0]) ? thread.cwd() : home);
+
+/** Returns the real command line if the caller can read it. A package may parse it for that caller. */
+export function scenarioArguments(): string[] | undefined {
+  return seesShell(callers().find(({ isDependency }) => !isDependency)) ? [...thread.argv] : undefined;
+}
 
 /** Returns a machine's variables, and those of the shell where the scenario's own top level reads them. */
 export function withScenarioVariables(variables: Record<string, string>): Record<string, string> {
+  const ofShell = (name: string | symbol): string | undefined => {
+    if (!loading || typeof name === 'symbol' || name in variables) return undefined;
+    const value = thread.env[name];
+    if (value === undefined || !seesShell(callers()[0])) return undefined;
+    return isSensitiveName(name) ? '[redacted]' : value;
+  };
   return new Proxy(variables, {
-    get(own, name) {
-      if (!loading || typeof name === 'symbol' || name in own) return Reflect.get(own, name) as unknown;
-      const value = thread.env[name];
-      if (value === undefined || !isCalledByScenario()) return undefined;
-      return isSensitiveName(name) ? '[redacted]' : value;
+    get: (own, name) => ofShell(name) ?? (Reflect.get(own, name) as unknown),
+    set: (own, name, value) => Reflect.set(own, name, value),
+    has: (own, name) => name in own || ofShell(name) !== undefined,
+    ownKeys: (own) => [
+      ...new Set([
+        ...Reflect.ownKeys(own),
+        ...(seesShell(callers()[0], true) ? Object.keys(thread.env) : []),
+      ]),
+    ],
+    getOwnPropertyDescriptor(own, name) {
+      const value = ofShell(name);
+      if (value === undefined) return Reflect.getOwnPropertyDescriptor(own, name);
+      return { value, writable: true, enumerable: true, configurable: true };
     },
   });
 }

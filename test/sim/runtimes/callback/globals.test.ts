@@ -60,9 +60,18 @@ const facts = `export async function logFacts() {
 const main = `import { callback, node } from 'detcd';
 import { logFacts } from './facts.mjs';
 import { ofLibrary } from './library.mjs';
+import fs from 'node:fs';
+// As lodash does.
+try { process.binding('util'); } catch {}
 const configured = [process.env.SHELL_ONLY, process.env.SHELL_TOKEN, ofLibrary];
 const programs = {
   configured: () => (console.log(...configured, process.env.SHELL_ONLY), {}),
+  descriptors() {
+    fs.fsyncSync(2, fs.writeSync(2, Buffer.from('-bytes\\n-'), 1, 6));
+    fs.write(1, 'text\\n', 'utf8', (error, count) => console.log(error, count));
+    return {};
+  },
+  otherDescriptor() { fs.writeSync(3, 'text'); }, // otherDescriptor
   abort() {
     process.on('uncaughtException', () => {});
     process.abort(); // abort
@@ -118,6 +127,7 @@ describe('a callback program', { tags: 'slow' }, () => {
     } finally {
       vi.unstubAllEnvs();
     }
+    expect(run('descriptors').logs).toEqual(['bytes', 'text', 'null 5']);
     expect(run('terminated').logs[0]).toBe('stops');
     for (const name of ['abort', 'misuse'])
       expect(run(name).violations[0]).toMatchObject({
@@ -130,6 +140,7 @@ describe('a callback program', { tags: 'slow' }, () => {
       chdir: 'process.chdir',
       binding: 'process.binding',
       wait: 'Atomics.wait',
+      otherDescriptor: 'writeSync of node:fs',
     };
     for (const [name, api] of Object.entries(refused))
       expect(() => run(name)).toThrow(`main.mjs:${lineOf(name)}: the program calls ${api},`);
