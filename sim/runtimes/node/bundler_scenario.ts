@@ -61,6 +61,8 @@ export function scenarioOptions(
 ): BuildOptions {
   const path = realpathSync(file);
   const url = pathToFileURL(path);
+  // A script may call detcd under `if (import.meta.main)`.
+  const main = target === 'caller' ? path : undefined;
   return {
     stdin: {
       contents: `import * as all from ${quoted(path)}; __detcdExports = all;`,
@@ -83,7 +85,7 @@ export function scenarioOptions(
         ? [{ name: runnerNamespace, setup: (build: PluginBuild) => substituteRunners(build, target) }]
         : []),
       ...(target === 'node' || target === 'test' ? [{ name: 'packages', setup: leavePackages }] : []),
-      { name: 'detcd', setup: (build: PluginBuild) => loadSources(build, hasMatches) },
+      { name: 'detcd', setup: (build: PluginBuild) => loadSources(build, hasMatches, main) },
     ],
   };
 }
@@ -164,14 +166,17 @@ function leavePackages(build: PluginBuild): void {
   });
 }
 
-function loadSources(build: PluginBuild, hasMatches: boolean): void {
+function loadSources(build: PluginBuild, hasMatches: boolean, main: string | undefined): void {
   build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
     const source = readFileSync(path, 'utf8').replace(/^#!/, '//');
     // Reading the source maps of a large package would take a quarter of the time.
     const isInstalled = /[\\/]node_modules[\\/]/.test(path);
     const text = isInstalled ? source.replace(/^\/\/# sourceMappingURL=.*\s*(?![^])/m, '') : source;
     const loader = (/\.[cm]?(tsx?|jsx)$/.exec(path)?.[1] ?? 'js') as Loader;
-    return { contents: placeOf(path, text) + resolveComputedImports(path, text, hasMatches), loader };
+    return {
+      contents: placeOf(path, text, path === main) + resolveComputedImports(path, text, hasMatches),
+      loader,
+    };
   });
 }
 
@@ -179,8 +184,8 @@ function loadSources(build: PluginBuild, hasMatches: boolean): void {
  * Returns declarations of `import.meta`, `__dirname` and `__filename`, for those that the module uses. They
  * have no line break, so the module's line numbers stay the same.
  */
-function placeOf(path: string, text: string): string {
-  const meta = { url: pathToFileURL(path), dirname: dirname(path), filename: path };
+function placeOf(path: string, text: string, isMain: boolean): string {
+  const meta = { url: pathToFileURL(path), dirname: dirname(path), filename: path, main: isMain };
   const names = (['dirname', 'filename'] as const).filter(
     (name) =>
       text.includes(`__${name}`) && !new RegExp(`(?:const|let|var|import)\\b[^=;\\n]*__${name}`).test(text),

@@ -110,6 +110,15 @@ describe('each boot has new modules', { tags: 'slow' }, () => {
     expect(output).toContain(verdict);
   });
 
+  it('in a script that runs only as the main module', () => {
+    const { output, results } = runNode(['a.mjs'], {
+      'a.mjs': `${store} ${printing}
+        import { run } from 'detcd';
+        if (import.meta.main) print('memory', run(store(false))), print('disk', run(store(true)));`,
+    });
+    expect(results, output).toEqual(['memory scenario/check', 'disk passed']);
+  });
+
   it('in a script with a top-level await, whose later runs depend on earlier ones', () => {
     const { output, results } = runNode(['a.mjs'], {
       'a.mjs': `${store} ${printing}
