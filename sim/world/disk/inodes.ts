@@ -48,6 +48,14 @@ export class FileError extends Error {
   /** The path that the call was given, if any. */
   readonly path: string | undefined;
 
+  /**
+   * A runtime may belong to another copy of detcd than the disk, as when vitest transforms a linked detcd.
+   * @internal
+   */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return value instanceof Error && value.name === 'FileError';
+  }
+
   constructor(code: FileErrorCode, syscall: string, path?: string) {
     super(`${code}: ${syscall} ${path ?? ''}`.trim());
     this.code = code;
