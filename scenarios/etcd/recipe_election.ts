@@ -14,7 +14,14 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { subjects } from '../listing/subjects.ts';
-import { checkOf, nameOf, recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
+import {
+  checkOf,
+  nameOf,
+  recipeNemesis,
+  faultsDescription,
+  withoutGaps,
+  sureHoldsOf,
+} from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
@@ -131,9 +138,7 @@ function checkElectionRecipe(observed: WorkloadRecord): PropertyReport[] {
     ...data,
   }));
   const tokens = checkExclusion(holds, []).violations;
-  const sole = checkSoleOwner(
-    holds.map((hold) => ({ ...hold, fromNs: hold.returnNs ?? 0, untilNs: hold.sureUntilNs })),
-  );
+  const sole = checkSoleOwner(sureHoldsOf(holds, observed));
   const views = sightings.map((line) => ({ election: 'the election', observer: nameOf(line), ...line.data }));
   return [
     checkOf(

@@ -5,15 +5,33 @@
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import type { RecipeViolation } from '../../sim/checkers/objects/recipe.ts';
+import { nsPerMs } from '../../core/limits.ts';
+import type { Hold, SureHold } from '../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
+import type { RunState, WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Property, PropertyReport } from '../../sim/trace/violation.ts';
 import { typedLogs } from './client_logs.ts';
 import { violationMessageOf } from '../../sim/trace/subject.ts';
+
+/** Returns the interval in which each owner certainly held its lock, for `checkSoleOwner`. */
+export function sureHoldsOf(
+  holds: readonly (Hold & { readonly sureUntilNs: number })[],
+  { faults = [] }: WorkloadRecord & Partial<Pick<RunState, 'faults'>>,
+): SureHold[] {
+  const pauses = faults.filter(({ family }) => family === 'pause');
+  return holds.map((hold) => {
+    const [fromNs, untilNs] = [hold.returnNs ?? 0, hold.sureUntilNs];
+    const wasPaused = pauses.some(
+      ({ machines, fromMs, toMs }) =>
+        machines.includes(hold.owner) && fromMs <= fromNs / nsPerMs && toMs >= hold.callNs / nsPerMs,
+    );
+    return { ...hold, fromNs, untilNs, wasPaused };
+  });
+}
 
 /**
  * Builds a property report from a checker's violations. `nsOf` maps a position in the checker's input to its

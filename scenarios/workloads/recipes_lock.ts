@@ -17,7 +17,7 @@ import {
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf } from './recipes.ts';
+import { checkOf, sureHoldsOf } from './recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
@@ -145,9 +145,7 @@ export function checkLockRecipe(observed: WorkloadRecord): PropertyReport[] {
   const { violations, overlaps, refused } = exclusionOf(observed);
   const fencing = violations.filter(({ rule }) => rule === 'fencing');
   const tokens = violations.filter(({ rule }) => rule !== 'fencing');
-  const sole = checkSoleOwner(
-    holds.map((hold) => ({ ...hold, fromNs: hold.returnNs ?? 0, untilNs: hold.sureUntilNs })),
-  );
+  const sole = checkSoleOwner(sureHoldsOf(holds, observed));
   return [
     checkOf(
       {

@@ -2,6 +2,7 @@
 import assert from 'node:assert';
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../../../core/client/keys.ts';
+import { recipeLock } from '../../../../scenarios/etcd/recipe_lock.ts';
 import { completeScenario } from '../../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../../sim/run/run.ts';
 import type { RunState } from '../../../../sim/run/scenario/scenario.ts';
@@ -151,6 +152,22 @@ describe('a client', { tags: 'slow' }, () => {
     };
     expect(losses([])).not.toEqual([]);
     expect(losses(['c1'])).toEqual([]);
+  });
+
+  it("is no second holder if it learns of its lock only after its lease's end", () => {
+    const late: unknown[] = [];
+    const scenario: EtcdScenario = {
+      ...recipeLock,
+      durationMs: 8000,
+      nemesis: { strategies: ['pause-past-lease'] },
+      check(state) {
+        late.push(...state.logs('lock-held').filter(({ atMs, sureUntilNs }) => sureUntilNs < atMs * 1e6));
+        return recipeLock.check?.(state);
+      },
+    };
+    for (const seed of ['2', '4'])
+      expect(runScenario({ scenario, seed }).info.verdict.violations).toEqual([]);
+    expect(late).not.toEqual([]);
   });
 
   it('gives up a connection to a dead machine after 15 minutes', { tags: 'long' }, () => {

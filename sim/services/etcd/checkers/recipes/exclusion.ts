@@ -118,6 +118,8 @@ export interface SureHold {
    * of the lock's release, whichever is earlier.
    */
   readonly untilNs: number;
+  /** Whether the client was paused while it acquired the lock. It may then have learned that too late. */
+  readonly wasPaused?: boolean;
 }
 
 /**
@@ -131,6 +133,7 @@ export function checkSoleOwner(holds: readonly SureHold[]): RecipeViolation<'one
   const latest = new Map<string, number>();
   for (const at of order) {
     const hold = holds[at] as SureHold;
+    if (hold.wasPaused === true && hold.untilNs <= hold.fromNs) continue;
     const before = latest.get(hold.resource);
     const previous = before === undefined ? undefined : holds[before];
     // The same acquisition may be recorded again for each session renewal, so only a different token means a
