@@ -1,11 +1,13 @@
 /** One execution of a test file: a new process on a client's machine, from its start to its exit. */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { ChildProcess } from '../../run/machines/child_process.ts';
+import { VirtualMachine } from '../../run/machines/machine.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { lastResponsesOf } from '../../run/machines/thrown.ts';
 import type { PendingOperation } from '../../run/workload/clients.ts';
 import type { FileRequest, TestFailure, TestRunner } from '../../run/workload/test_runner.ts';
 import type { ProgramClient, WorkloadContext } from '../../run/workload/workload_program.ts';
+import type { World } from '../../run/world/world.ts';
 import { Traffic } from './traffic.ts';
 
 /** The name under which a file's imports, its hooks and its exit have a result, like a test. */
@@ -37,6 +39,8 @@ export interface TestResult {
   readonly failure: TestFailure | undefined;
   readonly startNs: number;
   readonly endNs: number;
+  /** Whether a machine has gone down or restarted since the execution began. */
+  readonly followsRestart: boolean;
   /** The features that are not simulated, and that the process tried to use while the test ran. */
   readonly unsupported: readonly string[];
   /** The trace events that lead up to a failure. */
@@ -59,6 +63,10 @@ const hangNs = 600 * nsPerSecond;
 /** The mean delays of a message within the process, on a fast, an ordinary and a busy computer. */
 const loopbackMeansNs = [10_000, 200_000, nsPerMs];
 
+/** Returns a string that changes whenever a machine goes down or starts a process. */
+const livesOf = ({ endpoints }: World): string =>
+  endpoints.map((each) => each instanceof VirtualMachine && [each.incarnation, each.isUp]).join();
+
 /** Runs the process, and collects its results. */
 export class Execution {
   readonly step: Step;
@@ -79,6 +87,7 @@ export class Execution {
   /** The longest time in which no test started or ended. */
   longestSilenceNs = 0;
   private readonly client: ProgramClient;
+  private readonly lives: string;
   private progressNs: number;
   /** The innermost running test after each change, with the length that the trace had. */
   private readonly timeline: { readonly fromEvent: number; readonly test: string | undefined }[] = [];
@@ -89,6 +98,7 @@ export class Execution {
     this.step = step;
     this.host = host;
     this.client = client;
+    this.lives = livesOf(host.world);
     this.traffic = new Traffic(host, client);
     this.startNs = this.progressNs = host.world.scheduler.nowNs;
   }
@@ -186,7 +196,17 @@ export class Execution {
     this.noteProgress();
     const evidence = failure === undefined ? [] : lastResponsesOf(world, machine.number);
     const endNs = world.scheduler.nowNs;
-    const result = { name, status, failure, startNs, endNs, unsupported: [...unsupported], evidence };
+    const followsRestart = livesOf(world) !== this.lives;
+    const result = {
+      name,
+      status,
+      failure,
+      startNs,
+      endNs,
+      followsRestart,
+      unsupported: [...unsupported],
+      evidence,
+    };
     this.results.push(result);
     world.after(0, () => this.step.onResult(result, this));
   }

@@ -10,6 +10,7 @@
  * The data is lost if the experiment fails although its requests are served, and the other two pass. The
  * control rules out what an interrupted test has left behind, and the placebo rules out data that expires.
  *
+ * A read that a restart has cut off gets the same experiment, because the restart may have lost its data too.
  * A test that reads several times waits before the first read that a fault could reach, because a later
  * assertion may rest on that response.
  */
@@ -21,7 +22,7 @@ import type { Executor } from './executor.ts';
 import type { TestReport } from './test_report.ts';
 import type { TestRequest } from './traffic.ts';
 
-/** The most experiments of one run. Only one is about a read that was not served. */
+/** The most experiments of one run. */
 const experimentsMax = 3;
 
 /** One test in one execution, with the execution's requests until the test ended. */
@@ -44,6 +45,12 @@ interface Wait {
 
 const isServed = ({ outcome }: TestRequest): boolean => outcome !== 'unserved';
 const isAnswered = ({ requests }: Attempt): boolean => requests.every(isServed);
+
+/** The clients that run a file side by side mostly fail for one reason. */
+function firstOfEachRound(suspects: readonly Suspect[]): Suspect[] {
+  const rounds = Map.groupBy(suspects, ({ execution }) => execution.startNs);
+  return Array.from(rounds.values(), ([first]) => first as Suspect);
+}
 
 function attemptOf(execution: Execution, result: TestResult): Attempt {
   const requests = execution.traffic.sent.filter(({ startNs }) => startNs <= result.endNs);
@@ -75,16 +82,15 @@ export class LostDataCheck {
     const { answered = [], cutOff = [] } = Object.groupBy(suspects, (each) =>
       isAnswered(each) ? 'answered' : 'cutOff',
     );
-    // The clients that run a file side by side mostly fail for one reason.
-    const rounds = Map.groupBy(answered, ({ execution }) => execution.startNs);
-    const firsts = Array.from(rounds.values(), ([first]) => first as Suspect);
-    for (const suspect of [...firsts, ...cutOff.slice(0, 1)].slice(0, experimentsMax)) {
+    const chosen = [...firstOfEachRound(answered), ...firstOfEachRound(cutOff.filter(isIsolated))];
+    for (const suspect of chosen.slice(0, experimentsMax)) {
       const { execution, result, read } = suspect;
       const waited = this.repeat(suspect, [{ atNs: read.startNs }]);
       if (waited?.result.status === 'passed') {
         if (isAnswered(suspect)) report.addStaleAnswer(execution, result);
       } else if (waited !== undefined && isIsolated(suspect) && this.isLost(suspect, waited)) {
-        const failure = { ...waited.result, evidence: result.evidence };
+        const write = suspect.requests.findLast(({ isRead, event }) => !isRead && event < read.event);
+        const failure = { ...waited.result, evidence: [write ?? read, read].map(({ event }) => event) };
         if (report.addLostData(execution, failure, read.description)) return;
       } else if (isAnswered(suspect)) report.addUnexplainedAnswer(execution, result);
     }
@@ -102,6 +108,7 @@ export class LostDataCheck {
     const [read, unserved] = [requests[at], requests.findIndex((each) => !isServed(each))];
     if (read === undefined) return undefined;
     const isCutOff =
+      result.followsRestart &&
       unserved >= at &&
       requests.slice(at, unserved + 1).every(({ isRead }) => isRead) &&
       requests.slice(0, at).some(({ isRead, outcome }) => !isRead && outcome === 'succeeded');

@@ -153,13 +153,13 @@ export class TestReport {
     const { world } = this.context;
     const message = msg(
       'tests/lost-data',
-      '{test} does not find its data, even after the recovery: {text}',
+      '{test} fails even if it reads after the recovery: {text}',
       fieldsOf(file, result),
     );
     const { details = [], ...context } = contextOf(file, result);
     const experiment = msg(
       'tests/lost-experiment',
-      'It fails like this in a replay in which {read} waits until the recovery, although each request is served. It passes if its writes wait too.',
+      'That is a replay in which {read} waits, and every request is served. The test passes if its writes wait too.',
       { read },
     );
     const advice = msg(

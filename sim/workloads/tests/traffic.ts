@@ -12,6 +12,8 @@ export interface TestRequest {
   readonly description: string;
   readonly isRead: boolean;
   readonly startNs: number;
+  /** The trace event of its start. */
+  readonly event: number;
   /** It is `unserved` until it has ended. */
   outcome: 'succeeded' | 'rejected' | 'unserved';
   /** Whether the run had had a fault when it ended. */
@@ -47,7 +49,7 @@ export class Traffic implements CallObserver {
   }
 
   onCall(description: string, facts: CallFacts): (end: CallEnd) => void {
-    const { world } = this.host;
+    const { world, machine } = this.host;
     // Of all calls, only requests have this fact. The others are a database's statements and commands.
     if (facts.description === undefined) {
       this.unansweredCalls++;
@@ -60,6 +62,7 @@ export class Traffic implements CallObserver {
       description,
       isRead: facts.grpcPath === undefined && ['GET', 'HEAD', 'QUERY'].includes(method),
       startNs: world.scheduler.nowNs,
+      event: machine.cause,
       outcome: 'unserved',
       followsFault: true,
     };
