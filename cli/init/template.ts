@@ -97,7 +97,7 @@ export function testSource(project: Project, { usesVitest, command }: TestTarget
     '};',
     '',
     '// Each seed injects other faults: crashes, partitions, pauses, full disks and more. The test fails if the',
-    '// service crashes, leaves a request hanging, or does not serve again once the faults have ended.',
+    '// service crashes, loses data, leaves a request hanging, or does not serve again after the faults.',
     `simTest(${literal(`${name} survives faults`)}, {`,
     '  machines: {',
     ...[...parts.flatMap(({ lines }) => lines), ...programLines(project)].map((line) => `    ${line}`),

@@ -467,8 +467,8 @@ interface FrozenTimer {
 
 /** A machine's clock and its process's timers. Timers follow this clock through drift and freezes. */
 class MachineClock implements Clock {
-  /** Whether an experiment keeps it frozen, whatever the faults and their repair do. */
-  isHeld = false;
+  /** The number of an experiment's waits that keep it frozen, whatever the faults and their repair do. */
+  holds = 0;
   private readonly world: World;
   private readonly machine: number;
   private readonly incarnationNow: () => number;
@@ -536,7 +536,7 @@ class MachineClock implements Clock {
     });
     const frozen = this.frozenTimers;
     this.frozenTimers = [];
-    clock.run(scheduler.nowNs, this.isHeld ? { ...how, frozen: true } : how);
+    clock.run(scheduler.nowNs, this.holds > 0 ? { ...how, frozen: true } : how);
     for (const timer of [...frozen, ...timers]) this.arm(timer.token, timer.incarnation, timer.dueLocalNs);
   }
 

@@ -135,7 +135,7 @@ export class Execution {
     );
     const watch = (): void => {
       if (child.host.hasEnded) return;
-      if (machine.clock.isHeld || isServing(machine.number)) this.progressNs = world.scheduler.nowNs;
+      if (machine.clock.holds > 0 || isServing(machine.number)) this.progressNs = world.scheduler.nowNs;
       const limitNs = world.hasHadFault ? (step.patienceNs?.() ?? hangNs) : hangNs;
       if (world.scheduler.nowNs - this.progressNs < limitNs) return world.after(nsPerSecond, watch);
       const waits = runner.describeHang?.(child.host);

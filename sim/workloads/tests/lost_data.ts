@@ -24,6 +24,8 @@ import type { TestRequest } from './traffic.ts';
 
 /** The most experiments of one run. */
 const experimentsMax = 3;
+/** A first replay waits only this long after the healing. That is cheaper, and enough for most services. */
+const briefMs = 10_000;
 
 /** One test in one execution, with the execution's requests until the test ended. */
 interface Attempt {
@@ -85,7 +87,9 @@ export class LostDataCheck {
     const chosen = [...firstOfEachRound(answered), ...firstOfEachRound(cutOff.filter(isIsolated))];
     for (const suspect of chosen.slice(0, experimentsMax)) {
       const { execution, result, read } = suspect;
-      const waited = this.repeat(suspect, [{ atNs: read.startNs }]);
+      const brief = this.repeat(suspect, [{ atNs: read.startNs }], briefMs);
+      const waited =
+        brief?.result.status === 'passed' ? brief : this.repeat(suspect, [{ atNs: read.startNs }]);
       if (waited?.result.status === 'passed') {
         if (isAnswered(suspect)) report.addStaleAnswer(execution, result);
       } else if (waited !== undefined && isIsolated(suspect) && this.isLost(suspect, waited)) {
@@ -132,7 +136,11 @@ export class LostDataCheck {
   }
 
   /** Replays the run with these waits. Returns undefined if the test then has no result. */
-  private repeat({ execution, result }: Suspect, waits: readonly Wait[]): Attempt | undefined {
+  private repeat(
+    { execution, result }: Suspect,
+    waits: readonly Wait[],
+    recoveryMs?: number,
+  ): Attempt | undefined {
     const index = this.executions.indexOf(execution);
     const client = execution.host.machine.number;
     let attempt: Attempt | undefined;
@@ -141,7 +149,7 @@ export class LostDataCheck {
       const { executions } = this.executorOf(run);
       for (const { atNs, forNs } of waits) {
         const endNs = (): number =>
-          forNs === undefined ? world.healedNs + recovery.deadlineMs * nsPerMs : atNs + forNs;
+          forNs === undefined ? world.healedNs + (recoveryMs ?? recovery.deadlineMs) * nsPerMs : atNs + forNs;
         world.after(atNs, () => holdClient(world, client, () => world.scheduler.nowNs >= endNs()));
       }
       world.after(result.endNs, () => {

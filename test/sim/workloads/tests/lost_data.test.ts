@@ -44,6 +44,19 @@ describe('a server that forgets a write', { tags: 'slow' }, () => {
     expect(infoOf(scenarioOf(inMemory, writeAndRead(), fields)).verdict.violations).toMatchObject(lost);
   });
 
+  it('fails a test that reads at once, on the connection of its write', () => {
+    const body = writeAndRead().replace(sleep, '');
+    const fields: Scenario = {
+      clients: 1,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(500);
+        yield* nemesis.untilBoundary({ machine: 'api', kind: 'send' });
+        nemesis.kill('api');
+      },
+    };
+    expect(infoOf(scenarioOf(inMemory, body, fields)).verdict.violations).toMatchObject(lost);
+  });
+
   it('fails a test that uses node:http', () => {
     const read = `await new Promise((resolve, reject) => process.getBuiltinModule('http').get('http://api:3000' + name, (body) => body.toArray().then(String).then(resolve)).on('error', reject))`;
     const { verdict } = infoOf(scenarioOf(inMemory, writeAndRead(read), restart('kill')));
@@ -86,7 +99,7 @@ describe('a server that keeps its data', { tags: 'slow' }, () => {
 
   it('passes if the data expires during the wait', () => {
     const api = `const file = fs.statSync('/tmp' + url, { throwIfNoEntry: false });
-      if (Date.now() - file?.mtimeMs > 10_000) return 404; ${warmsUp}`;
+      if (Date.now() - file?.mtimeMs > 5000) return 404; ${warmsUp}`;
     expect(notesWith(api)).toEqual(['tests/unexplained-answer']);
   });
 
