@@ -147,7 +147,7 @@ describe.runIf(hasGo).each(servers)(
       ['blocks', 'stays', hang],
       ['is slow', 'leaves', []],
       ['is slow', 'stays', []],
-      ['waits for its context', 'leaves', []],
+      ['waits for its context', 'leaves', hang],
     ])('that %s, whose client %s', (mode, client, expected) => {
       const clients = `module.exports = async (client) => {
       await client.sleep(50);
