@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { comparisonLines, formatAnswer } from '../../../sim/report/metric_table.ts';
-import { describeServedShares, tabulateMetrics } from '../../../sim/trace/summary/comparison.ts';
+import { seedsNeeded, describeServedShares, tabulateMetrics } from '../../../sim/trace/summary/comparison.ts';
 import { withServedShare } from '../../../sim/trace/summary/service_text.ts';
 
 type Variants = Record<string, (seed: number) => Record<string, number>>;
@@ -47,6 +47,12 @@ it('claims no difference that the seeds do not show', () => {
 it('gives long names a line each', () => {
   const lines = linesOf({ ['a'.repeat(40)]: calm, ['b'.repeat(40)]: down(8000) }).slice(1);
   expect(lines.filter((line = '') => line.length > 100)).toEqual([]);
+});
+
+it('finds a difference with the seeds that `seedsNeeded` states, and with no fewer', () => {
+  const seeds = seedsNeeded(3, 2);
+  expect(linesOf({ a: calm, b: down(8000) }, seeds)[0]).toMatch(/^b raises/);
+  expect(linesOf({ a: calm, b: down(8000) }, seeds - 1)[0]).toMatch(/^Too few seeds/);
 });
 
 it('shows the share of the requests served instead of the availability, unless the user has picked that', () => {

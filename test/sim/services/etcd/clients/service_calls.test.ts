@@ -12,6 +12,7 @@ import {
   scenario,
 } from '../../../../../sim/api/library.ts';
 import { completeScenario } from '../../../../../sim/load/complete_scenario.ts';
+import { runScenario } from '../../../../../sim/run/run.ts';
 import { callsOf } from '../../../../../sim/trace/queries/listings.ts';
 import { isWrite, keysIn } from '../../../../../viz/model/operations.ts';
 import { explain, outline } from '../../../explain/support.ts';
@@ -184,6 +185,35 @@ describe("a program's calls", () => {
       run({ ...calm, machines, check: ({ history }) => none(history({ service: 'db' })) }),
     ).toThrow('`service` has "db", which is not the name of an etcd() in `machines`. Use etcd.');
   });
+});
+
+it("gives the viewer the keys of a workload's txn, and whether it writes", slow, () => {
+  const { trace, info } = runScenario({
+    seed: '1',
+    scenario: completeScenario(
+      {
+        ...calm,
+        machines,
+        *workload({ etcd: client }) {
+          const [get, remove] = [
+            { kind: 'range', range: { key: 'a' } },
+            { kind: 'delete_range', delete_range: { key: 'b' } },
+          ] as const;
+          yield* client.txn({ compare: [], success: [get], failure: [] });
+          yield* client.txn({ compare: [], success: [get], failure: [remove] });
+        },
+      },
+      'a.ts',
+    ),
+  });
+  const requests = callsOf({ trace, info })
+    .slice(0, 2)
+    .map(({ event }) => trace.text(event, 3));
+  expect(requests.map(keysIn)).toEqual([['a'], ['a', 'b']]);
+  expect(requests.map((json) => isWrite({ method: 'txn', request: JSON.parse(json) }))).toEqual([
+    false,
+    true,
+  ]);
 });
 
 describe('keys and values', () => {
