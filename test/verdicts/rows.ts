@@ -25,7 +25,45 @@ const app = `app: node('./app.cjs', { ready: { port: 80 } })`;
 
 const polling = `*workload(client) { for (;;) { yield* client.fetch('http://app/'); yield* client.sleep(100); } },`;
 
+/** One property for a cache on a generator and under `node()`: each watch resumes where its list ended. */
+const skipsNoRevision = `durationMs: 1000, nemesis: { faults: [] },
+  check({ history }) {
+    const lists = history({ service: 'etcd', kind: 'get' });
+    none(history({ service: 'etcd', kind: 'watch' }).filter(({ caller, startMs, response }) => {
+      const list = lists.findLast((each) => each.caller === caller && each.endMs <= startMs);
+      return response?.startRevision !== list.response.revision + 1;
+    }));
+  },`;
+
 export const rows: readonly Row[] = [
+  {
+    name: 'generator-cache-skips-a-revision',
+    covers: ['properties hold', 'generator'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    scenario: `machines: { etcd: etcd({ members: 1 }) }, clients: 1, ${skipsNoRevision}
+      *workload(client) {
+        const { response } = yield* client.etcd.get('a');
+        yield* client.put('a', '1');
+        const watch = yield* client.etcd.watch({ key: 'a', start_revision: response.header.revision + (BROKEN ? 2 : 1) });
+        yield* watch.next(100);
+      },`,
+  },
+  {
+    name: 'node-cache-skips-a-revision',
+    covers: ['properties hold', 'node', 'client program'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    files: {
+      'cache.mjs': `const post = (path, body) => fetch('http://etcd:2379/v3/' + path, { method: 'POST', body: JSON.stringify(body) });
+        const key = btoa('a');
+        const { header } = await (await post('kv/range', { key })).json();
+        await post('kv/put', { key, value: btoa('1') });
+        const watch = await post('watch', { create_request: { key, start_revision: Number(header.revision) + (BROKEN ? 2 : 1) } });
+        for await (const chunk of watch.body) console.log('update');`,
+    },
+    scenario: `machines: { etcd: etcd({ members: 1 }), cache: node('./cache.mjs') }, ${skipsNoRevision}`,
+  },
   {
     name: 'exits-without-faults',
     covers: ['works without faults', 'node'],
