@@ -9,6 +9,7 @@ import { dataAccessOf, type ServedRequest } from '../../run/machines/data_access
 import { isInterim } from '../../run/machines/http_tap.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { tapRequests } from '../../run/machines/request_tap.ts';
+import { graphQlStart, hasGraphQlErrors } from '../../trace/summary/served.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import type { Goroutines } from './goroutines.ts';
 import { StreamHandlers } from './stream_handlers.ts';
@@ -34,6 +35,8 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
   const tap = (): ConnectionTap => {
     const [requests, responses] = [new HttpDecoder('request'), new HttpDecoder('response')];
     let current: { readonly request: ServedRequest; readonly goroutine: number } | undefined;
+    /** The response that is being written, while it may be a GraphQL result. */
+    let result: { readonly request: ServedRequest; body: string } | undefined;
     const release = (): void => {
       if (current !== undefined) unanswered.delete(current.goroutine);
       current = undefined;
@@ -51,8 +54,14 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
       onWrite(bytes) {
         responses.isResponseToHead = current?.request.method === 'HEAD';
         for (const part of responses.push(bytes)) {
+          if (result !== undefined && part.kind === 'body') {
+            result.body += Buffer.from(part.bytes).toString();
+            if (!graphQlStart.test(result.body)) result = undefined;
+          } else if (result !== undefined && part.kind === 'end')
+            result.request.hasErrors = hasGraphQlErrors(result.body);
           if (part.kind !== 'head' || isInterim(part.status) || current === undefined) continue;
           current.request.status = part.status;
+          result = { request: current.request, body: '' };
           release();
         }
       },

@@ -10,6 +10,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { graphQlStart, hasGraphQlErrors } from '../../trace/summary/served.ts';
 import { followGrpcServer } from './grpc_deadlines.ts';
 import { type Callback, current, type NodeProcess, replace } from './process.ts';
 
@@ -65,9 +66,21 @@ function begin(requests: ServedRequests, request: IncomingMessage, response: Ser
   send.beginRequest(key, request.method ?? '', request.url ?? '');
   // The events of the body come from the connection.
   replace(request, 'emit', (emit) => requests.bind(emit, key));
+  // Null once the body cannot be a GraphQL result.
+  let body: string | null = '';
+  const collect = (chunk: unknown): void => {
+    if (body === null || !(typeof chunk === 'string' || chunk instanceof Uint8Array)) return;
+    const text = typeof chunk === 'string' ? chunk : Buffer.from(chunk).toString();
+    body = body === '' && !graphQlStart.test(text) ? null : body + text;
+  };
+  replace(response, 'write', () => (...args: unknown[]) => {
+    collect(args[0]);
+    return Object.getPrototypeOf(response).write.apply(response, args);
+  });
   // A fault at the response's write would prevent any later report. Frameworks exchange the prototype.
   replace(response, 'end', () => (...args: unknown[]) => {
-    send.endRequest(key, response.statusCode);
+    collect(args[0]);
+    send.endRequest(key, response.statusCode, hasGraphQlErrors(body));
     return Object.getPrototypeOf(response).end.apply(response, args);
   });
   return key;

@@ -39,9 +39,10 @@ export function sqlCalls(host: ProcessHost) {
     beginRequest(key: number, method: string, target: string): void {
       requests.set(key, record.addRequest(host, method, target));
     },
-    endRequest(key: number, status: number): void {
+    endRequest(key: number, status: number, hasErrors: boolean): void {
       const request = requests.get(key);
-      if (request !== undefined) request.status ??= status;
+      if (request !== undefined && request.status === undefined)
+        Object.assign(request, { status, hasErrors });
     },
     addUnsent(key: number, count: number): void {
       const request = requests.get(key);

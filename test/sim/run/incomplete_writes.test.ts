@@ -82,6 +82,12 @@ function adviceFor(...args: Parameters<typeof runsFor>) {
   return { id: violation?.id, incompleteWrites: Object.fromEntries(entries) };
 }
 
+it('a GraphQL response with `errors` acknowledges no write', { tags: 'slow' }, () => {
+  const idsFor = (name: string) => runsFor([`/graphql/${name}`])[0]?.verdict.violations.map(({ id }) => id);
+  expect(idsFor('reports')).not.toContain('request/acknowledged-writes');
+  expect(idsFor('hides')).toContain('request/acknowledged-writes');
+});
+
 it('a pass after a power loss lists the commits of SQLite as unchecked', { tags: 'slow' }, () => {
   function* nemesis(own: Nemesis) {
     yield* own.sleep(550);
