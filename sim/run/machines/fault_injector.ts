@@ -68,6 +68,11 @@ export interface FaultHooks<Methods = unknown> {
    * set).
    */
   readonly groupView?: GroupView;
+  /**
+   * Whether a rollout may go on after it has restarted this machine (default: once it is `ready`). It is not
+   * called if the service has a `groupView`.
+   */
+  isHealthy?(machine: number): boolean;
   /** Limits the damage of the disk faults that detcd draws (default: no limit). */
   readonly diskPolicy?: DiskPolicy;
   /**
@@ -167,7 +172,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     const { faults = [] } = service;
     this.faults.add(service);
     this.services.push({ ...group, faults, hooks });
-    this.groups.set(group.name, hooks.groupView ?? this.defaultView(group));
+    this.groups.set(group.name, hooks.groupView ?? this.defaultView(group, hooks));
     for (const each of faults) {
       if (each.draw === undefined) continue;
       this.randomFaults.push({
@@ -476,7 +481,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     if (problem !== undefined) reject(problem);
   }
 
-  private defaultView({ members, machines }: MachineGroup): GroupView {
+  private defaultView({ members, machines }: MachineGroup, hooks: FaultHooks): GroupView {
     const statusOf = (number: number): NodeStatus | undefined => {
       const machine = this.machine(number);
       const statuses = machine instanceof ProcessMachine ? machine.hosts.map(({ status }) => status) : [];
@@ -502,6 +507,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       isLearner: (number) => statusOf(number)?.role === 'learner',
       isHealthy: (number) =>
         !this.machine(number).booting &&
+        hooks.isHealthy?.(number) !== false &&
         gatedProcessesOn(world, [number]).every(
           ({ isFinished, readiness }) => isFinished || readiness?.holds === true,
         ),

@@ -167,6 +167,7 @@ const combinable = new Set([
   'state',
   'invariants',
   'isReady',
+  'isHealthy',
   // It is ignored: a combination waits for all its parts.
   'startsEarly',
   'setup',
@@ -206,6 +207,7 @@ function createParts<Of extends Parts>(context: ServiceContext, parts: Of, as: '
     ...(booting.some((each) => each.isReady !== undefined) && {
       isReady: () => booting.every((each) => each.isReady?.() ?? true),
     }),
+    isHealthy: (machine) => instances.every((each) => each.isHealthy?.(machine) ?? true),
     *setup() {
       for (const each of booting) if (each.setup !== undefined) yield* each.setup();
     },

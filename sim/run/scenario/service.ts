@@ -399,6 +399,7 @@ export const instanceSchema: z.ZodType = z
     boundaryKinds: z.array(z.string()),
     nemesisMethods: syncFunction,
     isReady: syncFunction,
+    isHealthy: syncFunction,
     startsEarly: syncFunction,
     bootMsMax: z.number().min(0),
     setup: syncFunction,

@@ -64,6 +64,8 @@ export interface Server {
   startedDirectory: string;
   /** `streaming` is a replica that has also reached its primary since it started. */
   state: 'starting' | 'ready' | 'streaming';
+  /** Whether it has replayed its own WAL and asked for more, since it or the primary last started. */
+  isFollowing: boolean;
   /** The lag that a fault has set, and the one that the server has been configured with. */
   faultLagMs: number;
   configuredLagMs: number;
@@ -117,6 +119,7 @@ export class Cluster {
       dataDirectory: firstDataDirectory,
       startedDirectory: firstDataDirectory,
       state: 'starting',
+      isFollowing: false,
       faultLagMs: 0,
       configuredLagMs: 0,
       sessions: new Map(),
@@ -144,6 +147,13 @@ export class Cluster {
   /** Whether the boot phase is over. */
   get isReady(): boolean {
     return acceptsConnections(this.primary) && this.streaming.length === this.replicas.length;
+  }
+
+  /** Whether a server accepts connections, and it or all of its running replicas follow the primary. */
+  isHealthy(machine: number): boolean {
+    const server = this.serverAt(machine);
+    const replicas = server === this.primary ? this.replicas.filter(({ spawned }) => spawned.isUp) : [server];
+    return acceptsConnections(server) && replicas.every(({ isFollowing }) => isFollowing);
   }
 
   private get replicas(): Server[] {
@@ -231,6 +241,7 @@ export class Cluster {
   private start(host: ProcessHost): Command {
     const server = this.serverAt(host.machine.number);
     server.state = 'starting';
+    for (const each of server === this.primary ? this.servers : [server]) each.isFollowing = false;
     server.startedDirectory = server.dataDirectory;
     server.sessions.clear();
     host.tcp.tapAccepted = ({ remote }) => this.commits.tap(server.spawned, remote);
@@ -291,13 +302,14 @@ export class Cluster {
     const server = this.serverAt(host.machine.number);
     const [, text = line, name, holders = ''] = lockLine.exec(line) ?? [];
     const ready = readyLine.exec(line);
+    const isStreaming = /^LOG: +started streaming WAL/.test(line);
+    server.isFollowing ||= isStreaming;
     if (name !== undefined) {
       const known = holders.split(' ').flatMap((holder) => server.sessions.get(Number(holder)) ?? []);
       server.sessions.get(pid)?.waitsFor(host.machine, name, known);
     } else if (ready !== null) this.onReady(host, server, ready[1] !== undefined);
     else if (stoppingLine.test(line)) server.state = 'starting';
-    else if (server.state === 'ready' && /^LOG: +started streaming WAL/.test(line))
-      server.state = 'streaming';
+    else if (server.state === 'ready' && isStreaming) server.state = 'streaming';
     // The prefix keeps the server's lines apart from the topics of the user's programs.
     host.log(`postgres[${pid}]: ${text}`, {
       level: /^(?:ERROR|FATAL|PANIC):/.test(text)

@@ -146,6 +146,7 @@ export function postgres(
         ...(replicas > 0 && { faultContext: cluster, nemesisMethods: replicationNemesisMethods }),
         query: (sql, { machine }) => queries.answer(sql, machine),
         isReady: () => cluster.isReady,
+        isHealthy: (machine) => cluster.isHealthy(machine),
         recoveryGoals: (step) => cluster.recoveryGoals(step),
         dispose() {
           queries.dispose();

@@ -41,8 +41,8 @@ export interface Instance {
   /** Whether it has accepted connections since it last started. */
   hasStarted: boolean;
   isPrimary: boolean;
-  /** Whether it has ever caught up with a primary. */
-  hasSynchronized: boolean;
+  /** Whether it has caught up with its primary since they last connected. */
+  isSynchronized: boolean;
   /** The name of the append-only file because of which it last refused to start, or null. */
   damagedFile: string | null;
   epoch: number;
@@ -65,6 +65,7 @@ const followsLine = /^Connecting to PRIMARY ([\d.]+):/;
 /** Garbage that starts inside an argument may pass as a command, which is then unknown or incomplete. */
 const damagedLine =
   /^(?:Bad file format|Error|Unexpected end of file) reading the append only file (.+?)(?:: |, error: |\. You can)/;
+const disconnectedLine = /^(?:Connection with primary lost|Connecting to PRIMARY)/;
 const synchronizedLine = /^(?:PRIMARY <-> REPLICA sync: Finished with success|Successful partial resync)/;
 
 /** Returns whether the process is running and has loaded its data. */
@@ -110,8 +111,20 @@ export class Deployment {
 
   /** Whether the boot phase is over. */
   get isReady(): boolean {
-    const isCurrent = (each: Instance): boolean => each.isPrimary || each.hasSynchronized;
+    const isCurrent = (each: Instance): boolean => each.isPrimary || each.isSynchronized;
     return this.servers.every(isServing) && this.servers.every(isCurrent) && this.sentinels.every(isServing);
+  }
+
+  /**
+   * Whether a machine's processes serve, and its replica or all running replicas of its primary are in sync.
+   */
+  isHealthy(machine: number): boolean {
+    const isOwn = ({ spawned }: Instance): boolean => spawned.number === machine;
+    if (![...this.servers, ...this.sentinels].filter(isOwn).every(isServing)) return false;
+    const server = this.servers.find(isOwn);
+    if (server === undefined || this.settings.replicas === 0) return true;
+    if (server !== this.primary) return server.isSynchronized;
+    return this.servers.every((each) => each === server || !each.spawned.isUp || each.isSynchronized);
   }
 
   /** Every process must serve once the faults are healed, and still do so at the end. */
@@ -177,7 +190,7 @@ export class Deployment {
       spawned: each,
       hasStarted: false,
       isPrimary: false,
-      hasSynchronized: false,
+      isSynchronized: false,
       damagedFile: null,
       epoch: 0,
       warnings: [],
@@ -200,7 +213,11 @@ export class Deployment {
   private observe(host: ProcessHost, instance: Instance): PosixObserver {
     const { name, injector } = this.context;
     let configError: string[] | undefined;
-    instance.hasStarted = false;
+    instance.hasStarted = instance.isSynchronized = false;
+    // After a power loss, its replicas have not noticed yet that their connections are dead.
+    if (instance.isPrimary)
+      for (const each of this.servers)
+        if (each.spawned.host?.status.leader === host.machine.number) each.isSynchronized = false;
     // A process that fails at every start is reported with the reason of its last complete attempt.
     const warnings: string[] = [];
     return {
@@ -213,7 +230,8 @@ export class Deployment {
         if (text.includes('FATAL CONFIG FILE ERROR') && host.machine.incarnation === 1) configError = [];
         if (startedLine.test(text)) instance.hasStarted = true;
         instance.damagedFile ??= damagedLine.exec(text)?.[1] ?? null;
-        if (synchronizedLine.test(text)) instance.hasSynchronized = true;
+        if (synchronizedLine.test(text)) instance.isSynchronized = true;
+        else if (disconnectedLine.test(text)) instance.isSynchronized = false;
         if (instance.hasStarted && (role === 'M' || role === 'S'))
           this.updateRole(host, instance, role, text);
         host.log(text, { level: level === '#' ? 'warning' : 'info' });

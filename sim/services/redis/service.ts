@@ -50,6 +50,7 @@ export function redis(options: RedisOptions = {}): Service<RedisState> {
         query: (text, { machine }) =>
           sendCommand(deployment, splitWords(text), { api: 'Redis', password, machine }),
         isReady: () => deployment.isReady,
+        isHealthy: (machine) => deployment.isHealthy(machine),
         recoveryGoals: (step) => deployment.recoveryGoals(step),
         dispose: () => deployment.dispose(),
       };

@@ -37,6 +37,24 @@ function observe<Result>(options: PostgresOptions, read: (db: PostgresState) => 
 const firstRow = (options: PostgresOptions, sql: string) => observe(options, (db) => db.query(sql)[0]).result;
 
 describe.runIf(canUseEngine('postgres'))('postgres()', () => {
+  it('has a replica streaming again before a rolling restart goes on', () => {
+    let streams: number[] = [];
+    const scenario = complete({
+      machines: { db: postgres({ replicas: 2 }) },
+      durationMs: 30_000,
+      nemesis: (nemesis) => nemesis.rollingRestart(),
+      check: ({ logs }) =>
+        void (streams = logs().flatMap(({ text, atMs }) =>
+          text.includes('started streaming WAL') ? atMs : [],
+        )),
+    });
+    const { faultSchedule } = runScenario({ scenario, seed: '1' }).info;
+    const stops = faultSchedule.filter(({ kind }) => kind !== 'restart').map(({ atNs }) => atNs / 1e6);
+    const streamsAfter = (at: number) =>
+      streams.some((atMs) => atMs > (stops[at] as number) && atMs <= (stops[at + 1] as number));
+    expect([stops.length, streamsAfter(0), streamsAfter(1)]).toEqual([3, true, true]);
+  });
+
   it('has the extensions, the time zones and the settings', () => {
     const extensions = ['pgcrypto', '"uuid-ossp"', 'citext', 'pg_trgm'];
     const setup = extensions.map((name) => ({ sql: `create extension ${name}` }));

@@ -64,6 +64,18 @@ function simulate<Result>(
 }
 
 describe.runIf(canUseEngine('valkey'))('redis()', () => {
+  it('has a replica in sync again before a rolling restart goes on', () => {
+    const { logs, info } = simulate({ replicas: 2, sentinels: 3 }, '', () => null, {
+      durationMs: 15_000,
+      nemesis: (nemesis) => nemesis.rollingRestart('crash'),
+    });
+    const crashes = info.faultSchedule.filter(({ kind }) => kind === 'crash').map(({ atNs }) => atNs / 1e6);
+    const syncs = logs.filter(({ text }) => /Finished with success|Successful partial resync/.test(text));
+    const isSyncedAfter = (at: number) =>
+      syncs.some(({ atMs }) => atMs > (crashes[at] as number) && atMs <= (crashes[at + 1] as number));
+    expect([crashes.length, isSyncedAfter(0), isSyncedAfter(1)]).toEqual([3, true, true]);
+  });
+
   it('is on localhost, and has a connection reset once at each kind of write', () => {
     const body = `await sleep(200); process.on('uncaughtException', () => {});
       for (;; await sleep(50)) for (const words of [['SET', 'a:' + Date.now(), 1], ['GET', 'b'], ['INCR', 'c']])
