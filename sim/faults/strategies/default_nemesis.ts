@@ -43,7 +43,7 @@ export interface NemesisOptions {
   /**
    * The names of the machines and groups to target. The default is all services, but a stub gets only its own
    * faults. The workload's clients get the families `network`, `connection`, `segmentation` and `dns`, and
-   * etcd's clients get `pause` while they hold a lease.
+   * etcd's clients get `pause` and `network` if they take leases.
    */
   readonly machines?: readonly string[];
   /**
@@ -153,7 +153,14 @@ export function choosesStrategies({ strategies = [] }: NemesisOptions): boolean 
 }
 
 /** The built-in background strategies. Scenarios that lack them may share options that name them. */
-const backgroundNames = ['first-boot', 'pause-past-lease', 'preemption', 'reset-at-write', 'rollout'];
+const backgroundNames = [
+  'first-boot',
+  'lost-acquire',
+  'pause-past-lease',
+  'preemption',
+  'reset-at-write',
+  'rollout',
+];
 
 /** Throws UsageError if the options name a strategy that is neither built in nor one of the services'. */
 function checkStrategyNames(table: readonly Strategy[], { strategies = [] }: NemesisOptions): void {

@@ -136,14 +136,14 @@ it('a shrunk input has the faults that a script injects for it', { tags: 'slow' 
 function shrinkSevens<Input>(input: fc.Arbitrary<Input>, items: (input: Input) => Iterable<{ n: number }>) {
   const counting = scenario({
     machines: { api: httpStub() },
-    input,
+    input: input as fc.Arbitrary<object>,
     clients: 1,
     durationMs: 1000,
     recoveryMs: 100,
     nemesis: { faults: [] },
     *workload(client) {
       let sevens = 0;
-      for (const { n } of items(client.input)) {
+      for (const { n } of items(client.input as Input)) {
         yield* client.fetch('http://api/');
         if (n >= 7) expect(++sevens).toBe(1);
       }

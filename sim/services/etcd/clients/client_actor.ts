@@ -73,7 +73,6 @@ import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transp
 import type { ClusterState } from '../state/cluster_state.ts';
 import { copyLogFields } from '../../../run/machines/datagrams.ts';
 import { ProcessEnded } from '../../../run/machines/process.ts';
-import { isOperation } from '../../../run/workload/partial_workload.ts';
 import { ClientMachine } from './client_machine.ts';
 
 /** A script that makes this many calls in a row without waiting is assumed to be in an endless loop. */
@@ -404,18 +403,7 @@ export class ClientActor implements ClientPorts {
     }
     this.waiting = 0;
     const given = this.waitsForText ? resultOf(result as Outcome) : this.deliverResult(result);
-    this.runScript(() => {
-      if (isOperation(this.lastWait as ScriptWait)) this.passResponse(result as Outcome);
-      return runner.resume(this.nowNs(), given);
-    });
-  }
-
-  /** Passes the boundary before the script handles a response. Its text is `put`, `txn failed` or similar. */
-  private passResponse(outcome: Outcome): void {
-    if (outcome.status !== 'ok') return;
-    const { response } = outcome;
-    const hasFailed = response.kind === 'txn' && !response.txn.succeeded;
-    this.machine.passBoundary('receive', hasFailed ? 'txn failed' : response.kind);
+    this.runScript(() => runner.resume(this.nowNs(), given));
   }
 
   // --- Calls that the nemesis or the user injects
@@ -705,6 +693,10 @@ export class ClientActor implements ClientPorts {
 
   private handleResponse(envelope: ResponseEnvelope): void {
     const { call, operation, response } = envelope;
+    if (response !== null && response.kind !== 'error' && operation >= this.firstOperation) {
+      const hasFailed = response.kind === 'txn' && !response.txn.succeeded;
+      this.machine.passBoundary('receive', hasFailed ? 'txn failed' : response.kind);
+    }
     if (this.isDeaf && this.renewals.has(call)) this.unreadRenewals.push(envelope);
     if (this.isDeaf || operation < this.firstOperation) return;
     if (response !== null && response.kind !== 'error')
@@ -783,6 +775,7 @@ export class ClientActor implements ClientPorts {
       log: (topic, fields) => {
         const line = this.clusterState.world.addClientLog(number, topic, copyLogFields(fields));
         this.machine.passBoundary('log', line);
+        if (this.isGone) throw new ProcessEnded();
       },
       markAsGenerating: () => {
         this.process.recorder.isGenerating = true;

@@ -3,7 +3,6 @@
  * client library together with the workload's script (client_actor.ts).
  */
 import { VirtualMachine } from '../../../run/machines/machine.ts';
-import { ProcessEnded } from '../../../run/machines/process.ts';
 import { type World, WorldEvent } from '../../../run/world/world.ts';
 import { Kind } from '../../../trace/kinds.ts';
 import type { BoundaryKind } from '../../../world/boundaries.ts';
@@ -93,10 +92,8 @@ export class ClientMachine extends VirtualMachine {
     if (this.hasProcess) this.clock.armTimer(this.registerCallback(callback), delayNs);
   }
 
-  /** Passes an I/O boundary. Throws ProcessEnded if a fault ends the process there. */
+  /** Passes an I/O boundary. A fault may end the process there. */
   passBoundary(kind: BoundaryKind, text: string): void {
-    const { incarnation } = this;
     this.world.boundaries.pass({ machine: this.number, kind, target: '', text });
-    if (incarnation !== this.incarnation) throw new ProcessEnded();
   }
 }

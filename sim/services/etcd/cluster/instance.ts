@@ -12,7 +12,7 @@ import { withPrefix } from '../clients/client_actor.ts';
 import { describeSend, explainViolation } from '../explain/violation.ts';
 import { failpointStrategies } from './failpoint_strategies.ts';
 import { checkClusterHistory } from './history_checks.ts';
-import { leaseStrategy } from './lease_strategy.ts';
+import { leaseStrategies } from './lease_strategies.ts';
 import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
 import { memberToQuery, queryKeys } from './query.ts';
 import { heal, Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
@@ -90,7 +90,7 @@ export function createInstance(
           })),
       ...(context.nemesisOptions === null || cluster.clients.length === 0
         ? []
-        : [leaseStrategy(createNemesis('leases'), cluster.clients, context.nemesisOptions)]),
+        : leaseStrategies(createNemesis('leases'), cluster.clients, context.nemesisOptions)),
     ],
     recoveryGoals: (step, workloadContinues) => recovery.goals(step, workloadContinues),
     checkMajority: (state, isRoutine) => recovery.bareMajority(state, isRoutine),

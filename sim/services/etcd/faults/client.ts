@@ -396,7 +396,7 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
   does: 'makes a client keep sending requests while it ignores all responses and watch streams',
   disturbs: 'cluster',
   kindLabel: msg('family/deaf-client', 'client that stops reading'),
-  whyNotDrawn: needsBuiltInClients,
+  whyNotDrawn: null,
   hasEffect: (world, action) => world.client(action.client).isDeaf !== action.deaf,
   apply: (world, action) => world.client(action.client).setDeaf(action.deaf),
   restores: ({ clients }) =>

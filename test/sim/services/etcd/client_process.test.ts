@@ -170,6 +170,16 @@ describe('a client', { tags: 'slow' }, () => {
     expect(late).not.toEqual([]);
   });
 
+  it('loses the response to its first write after a grant, which has taken effect', () => {
+    const { violations, state, info, replay } = simulate({
+      workload: holder,
+      nemesis: { strategies: ['lost-acquire'] },
+    });
+    const statuses = state.history({ kind: 'put' }).map(({ status }) => status);
+    expect([violations, statuses.slice(0, 3)]).toEqual([[], ['unknown', 'ok', 'ok']]);
+    expect(replay()).toBe(info.digest);
+  });
+
   it('gives up a connection to a dead machine after 15 minutes', { tags: 'long' }, () => {
     const { state } = simulate({
       durationMs: 1_100_000,

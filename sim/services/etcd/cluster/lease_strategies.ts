@@ -1,5 +1,7 @@
 /**
- * The default nemesis's strategy that pauses a client until its lease has expired. The client then continues
+ * The default nemesis's strategies against clients that hold leases. Other runs are not affected.
+ *
+ * `pause-past-lease` pauses a client until its lease has expired. The client then continues
  * with what it was about to do, while another may hold its lock:
  *
  *     c1   lock, read |------------- paused -------------| write (stale)
@@ -7,8 +9,10 @@
  *
  * A pause begins when the client handles a successful response, because the holder of a lock is usually the
  * client that gets work done. It ends once other clients have written after the TTL. A fixed time would
- * seldom do, because other faults delay both the expiry and the takeover. A run in which no client holds a
- * lease is not affected.
+ * seldom do, because other faults delay both the expiry and the takeover.
+ *
+ * `lost-acquire` drops the response to the first write after a grant, which often takes a lock. The client
+ * then holds the lock without knowing it.
  */
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
@@ -18,6 +22,7 @@ import {
   targetsOf,
 } from '../../../faults/strategies/default_nemesis.ts';
 import type { BackgroundStrategy } from '../../../faults/strategy.ts';
+import type { Boundary } from '../../../world/boundaries.ts';
 import type { Script } from '../../../world/script.ts';
 import type { ClientActor } from '../clients/client_actor.ts';
 
@@ -26,12 +31,16 @@ const ttlMsMax = 60_000;
 /** The longest wait for other clients' writes after the TTL. It allows for an election or two. */
 const takeoverMsMax = 6000;
 
-/** Returns the strategy's row. It obeys the options of the default nemesis. */
-export function leaseStrategy(
+/** The most responses that a run loses, because each one costs its client a timeout. */
+const lossesMax = 6;
+const successfulWrite = /^(?:put|txn)$/;
+
+/** Returns the rows for the table of strategies. They obey the options of the default nemesis. */
+export function leaseStrategies(
   nemesis: Nemesis,
   clients: readonly ClientActor[],
   options: NemesisOptions,
-): BackgroundStrategy {
+): BackgroundStrategy[] {
   const { random, internals } = nemesis;
   const { all } = targetsOf(nemesis, { machines: clients.map(({ name }) => name), ...options });
   const targets = clients.filter(({ endpoint }) => all.includes(endpoint));
@@ -44,7 +53,7 @@ export function leaseStrategy(
       kind: 'receive',
       where: ({ machine, text }) => ttlMsOf(machine) <= ttlMsMax && !/^lease|failed/.test(text),
     });
-  function* run(): Script {
+  function* pausePastLease(): Script {
     yield* untilHolderWorks();
     for (let isFirst = true; ; isFirst = false) {
       // A client may take its lock only once, at the start.
@@ -61,13 +70,37 @@ export function leaseStrategy(
       let writes = random.between(2, 4);
       const where = (): boolean => --writes === 0;
       yield* nemesis.untilBoundary(
-        { machine: everyClient, kind: 'receive', text: /^(?:put|txn)$/, where },
+        { machine: everyClient, kind: 'receive', text: successfulWrite, where },
         takeoverMsMax,
       );
       nemesis.resume(boundary.machine);
     }
   }
-  // Half of any four consecutive seeds have it, so that even a small test does.
-  const isDrawn = targets.length > 0 && (choosesStrategies(options) || (internals.seedNumber + 1) % 4 >= 2);
-  return { name: 'pause-past-lease', families: ['pause'], isDrawn, run };
+  function* loseAcquires(): Script {
+    const granted = new Set<number>();
+    const where = ({ machine, text }: Boundary): boolean => {
+      if (text === 'lease_grant') granted.add(machine);
+      return successfulWrite.test(text) && granted.delete(machine) && random.chance(3, 4);
+    };
+    for (let losses = 0; losses < lossesMax; losses++) {
+      const boundary = yield* nemesis.untilBoundary({
+        machine: targets.map(({ endpoint }) => endpoint),
+        kind: 'receive',
+        where,
+      });
+      if (boundary === null) return;
+      const { name: client } = nemesis.lane(boundary.machine);
+      nemesis.inject({ kind: 'deafClient', client, deaf: true });
+      yield* nemesis.sleep(1);
+      nemesis.inject({ kind: 'deafClient', client, deaf: false });
+    }
+  }
+  // Each has two of any four consecutive seeds, so that even a small test has both.
+  const pauses = (internals.seedNumber + 1) % 4 >= 2;
+  const isDrawn = (hasSeed: boolean): boolean =>
+    targets.length > 0 && (hasSeed || choosesStrategies(options));
+  return [
+    { name: 'pause-past-lease', families: ['pause'], isDrawn: isDrawn(pauses), run: pausePastLease },
+    { name: 'lost-acquire', families: ['network'], isDrawn: isDrawn(!pauses), run: loseAcquires },
+  ];
 }
