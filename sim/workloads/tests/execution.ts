@@ -47,6 +47,10 @@ export interface TestResult {
   readonly evidence: readonly number[];
 }
 
+/** Identifies a failure by its test and its line. */
+export const placeOf = (result: TestResult | undefined): string =>
+  JSON.stringify([result?.name, result?.failure?.location]);
+
 type Outcome = Exclude<TestResult['status'], 'failed'> | TestFailure;
 
 /** A test that has started and not ended. */

@@ -17,7 +17,7 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Replay, ReplayedRun } from '../../run/workload/workload_program.ts';
 import { holdClient } from './client_hold.ts';
-import { type Execution, outsideTests, type TestResult } from './execution.ts';
+import { type Execution, outsideTests, placeOf, type TestResult } from './execution.ts';
 import type { Executor } from './executor.ts';
 import type { TestReport } from './test_report.ts';
 import type { TestRequest } from './traffic.ts';
@@ -59,6 +59,22 @@ function attemptOf(execution: Execution, result: TestResult): Attempt {
   return { execution, result, requests };
 }
 
+/** Returns a failure with its read, if only that can explain it. */
+function suspectOf(attempt: Attempt): Suspect | undefined {
+  const { requests, result } = attempt;
+  const at = requests.findIndex(
+    ({ isRead, startNs, followsFault }) => isRead && followsFault && startNs >= result.startNs,
+  );
+  const [read, unserved] = [requests[at], requests.findIndex((each) => !isServed(each))];
+  if (read === undefined) return undefined;
+  const isCutOff =
+    result.followsRestart &&
+    unserved >= at &&
+    requests.slice(at, unserved + 1).every(({ isRead }) => isRead) &&
+    requests.slice(0, at).some(({ isRead, outcome }) => !isRead && outcome === 'succeeded');
+  return unserved < 0 || isCutOff ? { ...attempt, read } : undefined;
+}
+
 /** The experiments on one run that has ended. */
 export class LostDataCheck {
   private readonly executions: readonly Execution[];
@@ -76,7 +92,12 @@ export class LostDataCheck {
   /** Reports the results. `sharesData` is false if the user has declared that the tests share none. */
   decide(sharesData: boolean): void {
     const { report, executions } = this;
-    const suspects = executions.flatMap((execution) => this.findSuspect(execution) ?? []);
+    const failed = executions.flatMap((execution) => {
+      const result = execution.failures.find((each) => !report.isKnown(execution, each));
+      return result === undefined || result.name === outsideTests ? [] : attemptOf(execution, result);
+    });
+    const suspects = failed.flatMap((each) => suspectOf(each) ?? []);
+    const explained = new Set<string>();
     // Such a write may take effect during the wait, and change what the test reads.
     const inDoubt = sharesData ? executions.findIndex(({ traffic }) => traffic.hasWriteInDoubt) : -1;
     const isIsolated = ({ execution }: Suspect): boolean =>
@@ -91,32 +112,19 @@ export class LostDataCheck {
       const waited =
         brief?.result.status === 'passed' ? brief : this.repeat(suspect, [{ atNs: read.startNs }]);
       if (waited?.result.status === 'passed') {
-        if (isAnswered(suspect)) report.addStaleAnswer(execution, result);
+        if (!isAnswered(suspect)) continue;
+        report.addStaleAnswer(execution, result);
+        explained.add(placeOf(result));
       } else if (waited !== undefined && isIsolated(suspect) && this.isLost(suspect, waited)) {
         const write = suspect.requests.findLast(({ isRead, event }) => !isRead && event < read.event);
         const failure = { ...waited.result, evidence: [write ?? read, read].map(({ event }) => event) };
         if (report.addLostData(execution, failure, read.description)) return;
-      } else if (isAnswered(suspect)) report.addUnexplainedAnswer(execution, result);
+        explained.add(placeOf(waited.result));
+      }
     }
-  }
-
-  /** Returns the first failure of an execution, if only a read can explain it. */
-  private findSuspect(execution: Execution): Suspect | undefined {
-    const result = execution.failures.find((each) => !this.report.isKnown(execution, each));
-    if (result === undefined || result.name === outsideTests) return undefined;
-    const attempt = attemptOf(execution, result);
-    const { requests } = attempt;
-    const at = requests.findIndex(
-      ({ isRead, startNs, followsFault }) => isRead && followsFault && startNs >= result.startNs,
-    );
-    const [read, unserved] = [requests[at], requests.findIndex((each) => !isServed(each))];
-    if (read === undefined) return undefined;
-    const isCutOff =
-      result.followsRestart &&
-      unserved >= at &&
-      requests.slice(at, unserved + 1).every(({ isRead }) => isRead) &&
-      requests.slice(0, at).some(({ isRead, outcome }) => !isRead && outcome === 'succeeded');
-    return unserved < 0 || isCutOff ? { ...attempt, read } : undefined;
+    for (const { execution, result, requests } of failed.filter(isAnswered))
+      if (requests.some(({ startNs }) => startNs >= result.startNs) && !explained.has(placeOf(result)))
+        report.addUnexplainedAnswer(execution, result);
   }
 
   /** Whether the test has failed after its wait, and only because of what the faults did before. */

@@ -189,7 +189,7 @@ export class TestReport {
   addUnexplainedAnswer(execution: Execution, result: TestResult): void {
     const message = msg(
       'tests/unexplained-answer',
-      "{test} got a wrong answer during the faults. That may be lost data, expired data or another test's data. If the tests share none, pass `sideBySide: true`",
+      '{test} failed during the faults although its requests were served, and no replay shows whether data was lost',
       { test: describeTest(execution.step.file, result.name) },
     );
     this.warnAt(result, message, { kind: 'unchecked' });

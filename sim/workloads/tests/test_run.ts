@@ -17,7 +17,7 @@ import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import type { LastingGoal } from '../../run/recovery/goals.ts';
 import type { WorkloadContext } from '../../run/workload/workload_program.ts';
 import { leaveOutExpensiveTests } from './cpu_shares.ts';
-import { type Execution, outsideTests, type Step, type TestResult } from './execution.ts';
+import { type Execution, outsideTests, placeOf, type Step, type TestResult } from './execution.ts';
 import type { Plan } from './executor.ts';
 import type { TestReport } from './test_report.ts';
 
@@ -51,10 +51,6 @@ interface FileState {
   passesInRow: number;
   passesBefore: number;
 }
-
-/** Identifies a failure by its test and its line. */
-const placeOf = (result: TestResult | undefined): string =>
-  JSON.stringify([result?.name, result?.failure?.location]);
 
 /** The tests of one run. */
 export class TestRun {

@@ -63,6 +63,13 @@ describe('a server that forgets a write', { tags: 'slow' }, () => {
     expect(verdict.violations).toMatchObject(lost);
   });
 
+  it('is named as unchecked if the test reads with a POST', () => {
+    const body = writeAndRead("(await call('POST', name)).text");
+    expect(notesOf(infoOf(scenarioOf(inMemory, body, restart('kill'))))).toEqual([
+      'tests/unexplained-answer',
+    ]);
+  });
+
   it('fails alike in a replay of the fault schedule', () => {
     const scenario = scenarioOf(inMemory, writeAndRead(), restart('kill'));
     const info = infoOf(scenario);
