@@ -338,7 +338,8 @@ function startRun(request: RunRequest, baselineFor: BaselineFinder, changes?: ob
   // The top level of the scenario's file has already printed when it was loaded.
   const own = withConsole(undefined, () => origin.reload?.()) ?? request.scenario;
   const scenario = changes === undefined ? own : { ...own, ...changes };
-  const restart: Restart = (edits, own = changes) => startRun({ ...request, ...edits }, baselineFor, own);
+  const restart: Restart = (edits, others) =>
+    startRun({ ...request, ...edits }, baselineFor, others ?? changes);
   const create = (): Run =>
     new Run({ ...request, scenario }, origin, baselineFor, numberOf(request.scenario), restart);
   return withConsole(request.console, () => deterministic(create));

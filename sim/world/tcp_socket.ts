@@ -346,7 +346,9 @@ export class TcpSocket {
     return count;
   }
 
-  /** Asks the tap, if the peer's own close is next to read. A connection that a fault has ended is not hidden. */
+  /**
+   * Asks the tap, if the peer's own close is next to read. A connection that a fault has ended is not hidden.
+   */
   private hidesClose(): boolean {
     const { peer, isCloseHidden: wasHidden } = this;
     const isNext = this.unread.length === 0 && (this.hasPeerEnded || this.state === 'over');

@@ -107,6 +107,40 @@ export const rows: readonly Row[] = [
     scenario: `machines: { ${app} }, workload: tests('./app.e2e.mjs'), ${restarting('app')}`,
   },
   {
+    name: 'test-loses-data',
+    covers: ['properties hold', 'node', 'tests()'],
+    outcome: 'failed',
+    cause: 'tests/no-lost-data',
+    files: {
+      ...server(`if (request.method === 'PUT') {
+          globalThis.url = request.url;
+          if (!BROKEN) fs.writeFileSync('/data/pid.' + request.url.slice(1), '', { flush: true });
+          fs.fsyncSync(fs.openSync('/data', 'r'));
+        }
+        response.end(String(globalThis.url === request.url || fs.existsSync('/data/pid.' + request.url.slice(1))));`),
+      'app.e2e.mjs': `import assert from 'node:assert';
+        import { test } from 'node:test';
+        test('reads what it wrote', async () => {
+          const url = 'http://app/' + crypto.randomUUID();
+          await (await fetch(url, { method: 'PUT' })).text();
+          await new Promise((resolve) => setTimeout(resolve, 700));
+          assert.equal(await (await fetch(url)).text(), 'true');
+        });`,
+    },
+    scenario: `machines: { ${app} }, workload: tests('./app.e2e.mjs'), ${restarting('app')}`,
+  },
+  {
+    name: 'hangs-with-a-listener',
+    covers: ['returns to normal', 'node', 'generator'],
+    outcome: 'failed',
+    cause: 'http/no-hang',
+    files: server(`if (!isRestart || globalThis.hasWaited) return response.end();
+      globalThis.hasWaited = true;
+      const work = BROKEN ? undefined : setTimeout(() => response.end(), 1500);
+      response.on('close', () => clearTimeout(work));`),
+    scenario: `machines: { ${app} }, ${polling} ${restarting('app')}`,
+  },
+  {
     name: 'repeats-ids',
     covers: ['properties hold', 'node', 'client program'],
     outcome: 'failed',

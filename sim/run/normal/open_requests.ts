@@ -8,8 +8,8 @@
  *
  * A stream of HTTP/2 or gRPC may stay open unless the baseline shows that those of its route end.
  *
- * A server that learns of its client's timeout may drop the request, which would hide a hang. So a client that
- * gives up may keep waiting, as far as the server can tell:
+ * A server that learns of its client's timeout may drop the request, which would hide a hang. So a client
+ * that gives up may keep waiting, as far as the server can tell:
  *
  *     after a fault, if the baseline shows that the route responds    it waits, for one request at a time
  *     otherwise, since leaving may be what the scenario tests         it leaves, and waits in a replay
