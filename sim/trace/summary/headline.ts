@@ -136,7 +136,6 @@ const headlines: Headlines = {
     'headline/election-restriction',
     'A member voted for a candidate whose log is behind its own.',
   ),
-  'tests/no-lost-data': msg('headline/lost-data', 'Data that a test had written was lost.'),
   'http/no-hang': msg('headline/request-hangs', 'A request still hung after the faults were healed.'),
 };
 
