@@ -438,6 +438,43 @@ export const rows: readonly Row[] = [
     scenario: `machines: { app: go('./app') }, ${restarting('app')} check: ({ logs }) => unique(logs('took'), 'id'),`,
   },
   {
+    name: 'etcd-client-asserts',
+    covers: ['properties hold', 'generator'],
+    outcome: 'failed',
+    cause: 'workload/assertion',
+    preamble: `import assert from 'node:assert';`,
+    scenario: `machines: { etcd: etcd({ members: 1 }) }, ${restarting('c1')}
+      *workload(client) {
+        const created = yield* client.compareAndSwap('owner', null, 'c1');
+        if (BROKEN && created.status === 'ok') assert.equal(created.value, true);
+        for (;;) { yield* client.get('owner'); yield* client.sleep(100); }
+      },`,
+  },
+  {
+    name: 'paused-lease-holder',
+    covers: ['properties hold', 'generator'],
+    outcome: 'failed',
+    cause: 'scenario/check',
+    scenario: `machines: { etcd: etcd({ members: 1 }) }, clients: 1, durationMs: 4000,
+      *workload(client) {
+        yield* client.put('data', 'old');
+        const { ID: lease } = (yield* client.etcd.leaseGrant(2)).response;
+        yield* client.etcd.keepAlive(lease, 2);
+        const { revision } = (yield* client.etcd.put('lock', 'c1', { lease })).response.header;
+        client.log('locked');
+        yield* client.sleep(100);
+        const compare = BROKEN ? [] : [{ key: 'lock', target: 'CREATE', result: 'EQUAL', create_revision: revision }];
+        yield* client.etcd.txn({ compare, success: [{ kind: 'put', put: { key: 'data', value: 'x' } }], failure: [] });
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.untilLog('locked');
+        nemesis.pause('c1');
+        yield* nemesis.sleep(3000);
+        nemesis.resume('c1');
+      },
+      check: ({ services }) => 'lock' in services.etcd.keys() || services.etcd.keys().data === 'old',`,
+  },
+  {
     name: 'redis-without-persistence',
     covers: ['properties hold', 'posix', 'client program'],
     outcome: 'failed',

@@ -188,10 +188,9 @@ export class DrawnInput {
 
 /** Returns the result of a command's own `toString`, or else its class and its fields. */
 function describeCommand(command: unknown): string {
-  const { toString, constructor } = Object(command) as object;
-  return toString === Object.prototype.toString
-    ? `${constructor.name} ${dataText(command)}`
-    : String(command);
+  const object = Object(command) as object;
+  const isPlain = object.toString === Object.prototype.toString;
+  return isPlain ? `${object.constructor.name} ${dataText(command)}` : String(command);
 }
 
 /** Generates one value of an arbitrary, without a bias towards extreme values. */
