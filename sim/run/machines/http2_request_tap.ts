@@ -10,7 +10,13 @@ import { codeNames } from '../../../core/base/grpc_codes.ts';
 import { readBigEndian } from '../../protocols/decoder.ts';
 import { grpcStatusOf } from '../../protocols/grpc.ts';
 import { type HeaderList, headerOf } from '../../protocols/hpack.ts';
-import { FrameFlag, FrameType, type Http2Frame, Http2Streams } from '../../protocols/http2.ts';
+import {
+  FrameFlag,
+  frameHeaderBytes,
+  FrameType,
+  type Http2Frame,
+  Http2Streams,
+} from '../../protocols/http2.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { isInterim } from './http_tap.ts';
@@ -48,8 +54,9 @@ interface Stream extends ServedStream {
 const defaultWindowBytes = 65_535;
 const initialWindowSetting = 4;
 const settingBytes = 6;
-/** The place of a frame's type, and a type that a receiver must ignore (section 4.1). */
+/** The places of a frame's type and stream, and a type that a receiver must ignore (section 4.1). */
 const typeOffset = 3;
+const streamIdOffset = 5;
 const unknownFrameType = 0xf0;
 const deadlineExceeded = codeNames.indexOf('DeadlineExceeded');
 
@@ -68,6 +75,9 @@ export class Http2RequestTap implements ConnectionTap {
   private readonly streams = new Map<number, Stream>();
   private lastId = 0;
   private readBytes = 0;
+  /** The offsets of the client's next frame, and of the last reset that was hidden. */
+  private nextStart = -1;
+  private hiddenStart = -1;
   private connectionWindowBytes = defaultWindowBytes;
   private initialWindowBytes = defaultWindowBytes;
   private hasClientGoneAway = false;
@@ -89,12 +99,16 @@ export class Http2RequestTap implements ConnectionTap {
     for (const { frame, part } of this.requests.pushFrames(bytes)) {
       if (part?.kind === 'headers' && part.stream > this.lastId) this.begin(part.stream, part.headers);
       if (frame.stream === 0) this.onConnectionFrame(frame);
+      this.nextStart = frame.end;
+      this.hideReset(frame.start, bytes);
       const stream = this.streams.get(frame.stream);
-      if (stream === undefined) continue;
+      if (stream === undefined || frame.start === this.hiddenStart) continue;
       if (frame.type === FrameType.window) stream.creditBytes += incrementOf(frame);
-      else if (part?.kind === 'reset') this.onReset(stream, frame, bytes);
+      else if (part?.kind === 'reset') this.leave(stream);
       else stream.isRead ||= endsData(frame) || (part?.kind === 'headers' && part.endsStream);
     }
+    // Go reads a frame's header before its payload.
+    this.hideReset(this.nextStart, bytes);
   }
 
   onWrite(bytes: Uint8Array): void {
@@ -163,12 +177,18 @@ export class Http2RequestTap implements ConnectionTap {
     this.onStream(stream);
   }
 
-  /** Hides a reset by changing its type in `bytes`, unless the server has read that type earlier. */
-  private onReset(stream: Stream, { stream: id, start }: Http2Frame, bytes: Uint8Array): void {
-    const at = start + typeOffset - (this.readBytes - bytes.length);
+  /**
+   * Hides the frame at the offset `start` by changing its type, if it resets a stream whose client keeps
+   * waiting. Its whole header must be in `bytes`, which the server is about to read.
+   */
+  private hideReset(start: number, bytes: Uint8Array): void {
+    const at = start - (this.readBytes - bytes.length);
     // The first bytes are only a copy of what the server reads.
-    if (at >= 0 && this.readBytes > bytes.length && this.keepsWaiting(id)) bytes[at] = unknownFrameType;
-    else this.leave(stream);
+    if (at < 0 || at + frameHeaderBytes > bytes.length || this.readBytes === bytes.length) return;
+    const id = readBigEndian(bytes, at + streamIdOffset, 4);
+    if (bytes[at + typeOffset] !== FrameType.reset || !this.keepsWaiting(id)) return;
+    bytes[at + typeOffset] = unknownFrameType;
+    this.hiddenStart = start;
   }
 
   private onConnectionFrame(frame: Http2Frame): void {
