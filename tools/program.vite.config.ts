@@ -44,6 +44,7 @@ const program = {
   view_replay: at('cli/view/replay_main.ts'),
   lab_sandbox: at('cli/lab/sandbox_main.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
+  scan_thread: at('sim/files/scan_thread.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),
   browser: at('sim/api/browser.ts'),
   library_guard: at('tools/library_guard.ts'),
@@ -292,10 +293,16 @@ const groups = [
     test: /\/(?:core\/base\/duration|sim\/base\/(?:bounded_map|literal|seed)|sim\/trace\/(?:run_info|untrusted_input))\.ts/,
     priority: 1.8,
   },
+  // A thread that scans a history needs only these. In one chunk, the scanner's constants are not imports.
+  {
+    name: 'history_scanner',
+    test: /\/sim\/(?:files\/history_blocks|checkers\/history\/map_scanner)\.ts/,
+    priority: 1.75,
+  },
   // A run checks its history too, but reads no file.
   {
     name: 'history_file',
-    test: /\/sim\/(?:files\/history_file|checkers\/(?:history\/(?:jepsen_(?:log|maps)|value_scanner|responses|initial_values)|linearizability\/(?:key_columns|assumptions)))\.ts/,
+    test: /\/sim\/(?:files\/history_file|checkers\/(?:history\/(?:jepsen_(?:log|maps)|responses|initial_values)|linearizability\/(?:key_columns|assumptions)))\.ts/,
     priority: 1.7,
     includeDependenciesRecursively: false,
   },

@@ -79,9 +79,9 @@ export const measurements: Record<string, Measurement> = {
   porcupine: {
     command: 'npm run bench -- porcupine',
     table: {
-      columns: ['History', 'Checker', 'Verdict', 'Wall seconds', 'Peak MB'],
-      // A loss, a tie, and a win of each kind.
-      row: /^(Jepsen's etcd logs|200,000 .*?|1,000,000 .*?|5,000 on 1 key) {2,}(\w+) {2,}(.+?) {2,}(\S+) +\S+ +(\d+)$/gm,
+      columns: ['History', 'Checker', 'Verdict', 'Wall seconds', 'CPU seconds', 'Peak MB'],
+      // Every large history, and the small ones with the greatest loss and win.
+      row: /^(Jepsen's etcd logs|[\d,]+00,000 .*?|5,000 on 1 key) {2,}(\w+) {2,}(.+?) {2,}(\S+) +(\S+) +(\d+)$/gm,
     },
     usesGo: true,
   },

@@ -216,7 +216,7 @@ function checkFile(path: string, flags: CheckFlags): CheckedHistory | InvalidFil
     const recorded =
       source === undefined
         ? readReports(path)
-        : streamHistory(source, (chunks) => parseRecorded(chunks, onLine));
+        : streamHistory(source, (chunks, scanAhead) => parseRecorded(chunks, onLine, scanAhead));
     showChecking();
     const result = checkParsedHistory(recorded, { ...budgetOf(flags, showChecking), ...requested });
     return { file: path, recorded, result };

@@ -8,7 +8,7 @@ import { packageRoot } from './package_root.ts';
  * the environment. `options.env` adds to the process's environment.
  */
 export function startThread(
-  name: 'pool' | 'experiments' | 'hash' | 'watchdog' | 'program' | 'view',
+  name: 'pool' | 'experiments' | 'hash' | 'watchdog' | 'program' | 'view' | 'scan',
   options: Omit<WorkerOptions, 'env'> & { readonly env?: Readonly<Record<string, string>> } = {},
 ): Worker {
   const cache = folderInCache('compile');

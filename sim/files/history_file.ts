@@ -19,6 +19,7 @@ import { excerpt, HistoryFormatError, type OnProgress } from '../checkers/histor
 import { bytesOf, decodeUtf8, type HistorySource } from '../checkers/history/history_bytes.ts';
 import { isJepsenLog, readJepsenLog } from '../checkers/history/jepsen_log.ts';
 import { readJepsenMaps } from '../checkers/history/jepsen_maps.ts';
+import type { ScanAhead } from '../checkers/history/scanned_ahead.ts';
 import { absent, ValueKind } from '../checkers/history/values.ts';
 import { orderKeys } from '../checkers/linearizability/key_columns.ts';
 import {
@@ -80,7 +81,11 @@ export type ParsedHistory =
   | { readonly form: "Jepsen's log" | "Jepsen's EDN" | "Jepsen's JSON"; readonly jepsen: JepsenHistory };
 
 /** Parses a history, detecting its format from the first line. Throws HistoryFormatError. */
-export function parseRecorded(recorded: HistorySource, onProgress?: OnProgress): ParsedHistory {
+export function parseRecorded(
+  recorded: HistorySource,
+  onProgress?: OnProgress,
+  scanAhead?: ScanAhead,
+): ParsedHistory {
   const { head, chunks } = peek(recorded);
   const [first = ''] = /\S[^\n]*/.exec(head) ?? [];
   if (isJsonLines(first))
@@ -88,10 +93,11 @@ export function parseRecorded(recorded: HistorySource, onProgress?: OnProgress):
   refuseRecipeHistory(first);
   if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(chunks, onProgress) };
   const maps = mapsIn(head);
-  if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(chunks, false, onProgress) };
+  if (maps === 'EDN')
+    return { form: "Jepsen's EDN", jepsen: readJepsenMaps(chunks, false, onProgress, scanAhead) };
   // Distinguish Jepsen's JSON from other JSON by the `type` field of its events.
   if (maps === 'JSON' && /"type"\s*:\s*"(?:invoke|ok|fail|info)"/.test(head))
-    return { form: "Jepsen's JSON", jepsen: readJepsenMaps(chunks, true, onProgress) };
+    return { form: "Jepsen's JSON", jepsen: readJepsenMaps(chunks, true, onProgress, scanAhead) };
   const forms = "detcd's JSON lines, or a Jepsen log, EDN maps or JSON";
   throw new HistoryFormatError(1, forms, describeOtherFile(first));
 }

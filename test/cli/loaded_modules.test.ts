@@ -42,6 +42,11 @@ it('a swarm does not load what only `detcd check` needs', () => {
   expect(loadedBy('program', 'pool_thread.js')).not.toContain('parts/history_file.js');
 });
 
+it('a thread that scans a history does not load the checkers', () => {
+  expect(loadedBy('program', 'scan_thread.js')).toContain('parts/history_scanner.js');
+  expect(loadedBy('program', 'scan_thread.js')).not.toContain('parts/history_checkers.js');
+});
+
 it("the watchdog's thread does not load the simulator", () => {
   expect(loadedBy('program', 'watchdog_thread.js')).not.toContain('parts/simulator.js');
 });

@@ -70,10 +70,12 @@ export class Stamps {
   }
 }
 
-/** Remembers a number for each of a few ids. It is several times faster than a Map. */
-class RecentIds {
-  private readonly ids = new Int32Array(256);
-  private readonly numbers = new Int32Array(256);
+const recentIds = 4096;
+
+/** Remembers a number for each of a few thousand ids. It is several times faster than a Map. */
+export class RecentIds {
+  private readonly ids = new Int32Array(recentIds);
+  private readonly numbers = new Int32Array(recentIds);
   private readonly compute: (id: ValueId) => number;
 
   constructor(compute: (id: ValueId) => number) {
@@ -83,7 +85,7 @@ class RecentIds {
   }
 
   get(id: ValueId): number {
-    const slot = id & 255;
+    const slot = id & (recentIds - 1);
     if (this.ids[slot] !== id) {
       this.numbers[slot] = this.compute(id);
       this.ids[slot] = id;

@@ -41,6 +41,8 @@ export class ByteCursor {
   /** The current chunk, from 0 to `end`, and then zeros. */
   bytes = new Uint8Array(paddingBytes);
   view = new DataView(this.bytes.buffer);
+  /** The current chunk as the source gave it. */
+  chunk: Uint8Array = this.bytes;
   at = 0;
   end = 0;
   private readonly chunks: Iterator<Uint8Array>;
@@ -59,6 +61,7 @@ export class ByteCursor {
         this.bytes = new Uint8Array(length + (length >> 3) + paddingBytes);
         this.view = new DataView(this.bytes.buffer);
       }
+      this.chunk = next.value;
       this.bytes.set(next.value);
       this.bytes.fill(0, length, length + paddingBytes);
       this.at = 0;
@@ -69,8 +72,17 @@ export class ByteCursor {
 
   /** Consumes `count` bytes and the rest of their last line, but no more than the chunk. */
   takeLines(count = 0): string {
-    const end = this.bytes.indexOf(newline, Math.min(this.at + count, this.end - 1)) + 1;
-    return this.take(end === 0 || end > this.end ? this.end : end);
+    return this.take(this.endOfLine(count));
+  }
+
+  /** Consumes the rest of the line. */
+  skipLine(): void {
+    this.at = this.endOfLine(0);
+  }
+
+  private endOfLine(offset: number): number {
+    const end = this.bytes.indexOf(newline, Math.min(this.at + offset, this.end - 1)) + 1;
+    return end === 0 || end > this.end ? this.end : end;
   }
 
   /** Consumes the bytes before the index `end`. */

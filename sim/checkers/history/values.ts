@@ -24,6 +24,12 @@ export const ValueKind = { atom: 0, text: 1, pair: 2, other: 3, spelling: 4 } as
 export const hashFactor = 0x2c9277b5;
 export const hashStep = (hash: number, byte: number): number => (Math.imul(hash, hashFactor) + byte) | 0;
 
+/** Extends a hash by four bytes, the lowest first. */
+export function hashWord(hash: number, word: number): number {
+  const half = hashStep(hashStep(hash, word & 0xff), (word >> 8) & 0xff);
+  return hashStep(hashStep(half, (word >> 16) & 0xff), word >>> 24);
+}
+
 const inlineLimit = 2 ** 30;
 /** The deepest pairs of a usual workload are `[key [version [old new]]]`. */
 export const pairDepthMax = 3;
@@ -42,9 +48,40 @@ export function grown(words: Int32Array): Int32Array<ArrayBuffer> {
   return longer;
 }
 
+/** Copies whole words, so it may read and overwrite three bytes after the end. */
+export function copyBytes(from: DataView, start: number, to: DataView, target: number, length: number): void {
+  for (let at = 0; at < length; at += 4) to.setInt32(target + at, from.getInt32(start + at, true), true);
+}
+
+/** Compares whole words, so it may read three bytes after the end. */
+export function haveSameBytes(
+  a: DataView,
+  aStart: number,
+  b: DataView,
+  bStart: number,
+  length: number,
+): boolean {
+  for (let at = 0; at < length; at += 4) {
+    const difference = a.getInt32(aStart + at, true) ^ b.getInt32(bStart + at, true);
+    // The shift drops the bytes after the end.
+    if (difference << (8 * Math.max(0, at + 4 - length)) !== 0) return false;
+  }
+  return true;
+}
+
+/** A table's contents as plain data. */
+export interface ValueRows {
+  readonly rows: Int32Array<ArrayBuffer>;
+  readonly bytes: Uint8Array<ArrayBuffer>;
+  readonly parsed: readonly Edn[];
+  /** The rows that are in the hash table. A string in any other row is loose. */
+  readonly interned: Int32Array;
+}
+
 export class ValueTable {
   /** The UTF-8 of all strings. */
   bytes = new Uint8Array(1 << 12);
+  view = new DataView(this.bytes.buffer);
   private bytesUsed = 0;
   private rows = new Int32Array(256 * rowWords);
   /** The number of rows. */
@@ -60,6 +97,7 @@ export class ValueTable {
   private readonly isJson: boolean;
   /** The strings and pairs that `edn` has built, by row. */
   private readonly built = new Map<number, Edn>();
+  private readonly adopted = new WeakMap<ValueRows, Int32Array>();
 
   constructor(isJson: boolean) {
     this.isJson = isJson;
@@ -95,14 +133,21 @@ export class ValueTable {
     return this.intern(ValueKind.text, from, start, end - start, hash);
   }
 
-  /** Like `text`, but only a recent equal string, such as that of a response's call, has the same id. */
-  looseText(from: Uint8Array, start: number, end: number, hash: number): ValueId {
+  /**
+   * Like `text`, but only a recent equal string, such as that of a response's call, has the same id. It reads
+   * whole words, so `from` must have three bytes after `end`.
+   */
+  looseText(from: DataView, start: number, end: number, hash: number): ValueId {
     const slot = Math.imul(hash, 0x9e3779b1) >>> (32 - recentBits);
     const row = this.recent[slot] as number;
     const length = end - start;
-    if (row !== 0 && this.rows[rowWords * row + 1] === hash && this.hasBytes(row, from, start, length))
-      return ~row;
-    const id = this.add(ValueKind.text, hash, this.copy(from, start, length), length);
+    const { rows } = this;
+    const at = rowWords * row;
+    const mayBeEqual = row !== 0 && rows[at + 1] === hash && rows[at + 3] === length;
+    if (mayBeEqual && haveSameBytes(this.view, rows[at + 2] as number, from, start, length)) return ~row;
+    const own = this.reserve(length);
+    copyBytes(from, start, this.view, own, length);
+    const id = this.add(ValueKind.text, hash, own, length);
     this.recent[slot] = ~id;
     return id;
   }
@@ -167,6 +212,44 @@ export class ValueTable {
     return id >= 0 ? id : (this.built.get(id) ?? this.built.getOrInsert(id, this.edn(id)));
   }
 
+  /** Returns the contents of a table that only a scanner has filled, so that its parsed values are atoms. */
+  toRows(): ValueRows {
+    const { slots } = this;
+    const interned: number[] = [];
+    for (let at = 1; at < slots.length; at += 2) if (slots[at] !== 0) interned.push(slots[at] as number);
+    return {
+      rows: this.rows.subarray(0, rowWords * this.count),
+      bytes: this.bytes.subarray(0, this.bytesUsed),
+      parsed: this.parsed,
+      interned: Int32Array.from(interned),
+    };
+  }
+
+  /** Adds the values of another table once, and returns their ids in this one, by row. */
+  adopt(other: ValueRows): Int32Array {
+    return this.adopted.getOrInsertComputed(other, ({ rows, bytes, parsed, interned }) => {
+      const ids = new Int32Array(rows.length / rowWords);
+      const own = (id: ValueId): ValueId => (id < 0 ? (ids[~id] as number) : id);
+      const offset = this.reserve(bytes.length);
+      this.bytes.set(bytes, offset);
+      for (const row of interned) ids[row] = 1;
+      for (let row = 0, at = 0; row < ids.length; row++, at += rowWords) {
+        const kind = rows[at] as number;
+        const hash = rows[at + 1] as number;
+        const first = rows[at + 2] as number;
+        const second = rows[at + 3] as number;
+        if (kind === ValueKind.pair) ids[row] = this.pair(own(first), own(second));
+        else if (kind === ValueKind.text)
+          ids[row] =
+            ids[row] === 1
+              ? this.intern(kind, bytes, first, second, hash)
+              : this.add(kind, hash, offset + first, second);
+        else if (kind !== ValueKind.spelling) ids[row] = row === ~absent ? absent : this.idOf(parsed[first]);
+      }
+      return ids;
+    });
+  }
+
   private slotOf(hash: number): number {
     return (Math.imul(hash, 0x9e3779b1) >>> this.shift) << 1;
   }
@@ -190,15 +273,22 @@ export class ValueTable {
   }
 
   private copy(from: Uint8Array, start: number, length: number): number {
+    const used = this.reserve(length);
+    const { bytes } = this;
+    for (let at = 0; at < length; at++) bytes[used + at] = from[start + at] as number;
+    return used;
+  }
+
+  /** Returns the start of `length` new bytes. A word may be written across their end. */
+  private reserve(length: number): number {
     const used = this.bytesUsed;
-    if (used + length > this.bytes.length) {
-      if (used + length >= 2 ** 31) throw new RangeError('expected less than 2 GiB of different strings');
+    if (used + length + 4 > this.bytes.length) {
+      if (used + length + 4 >= 2 ** 31) throw new RangeError('expected less than 2 GiB of different strings');
       const longer = new Uint8Array(Math.min(2 ** 31, 4 * (used + length)));
       longer.set(this.bytes);
       this.bytes = longer;
+      this.view = new DataView(longer.buffer);
     }
-    const { bytes } = this;
-    for (let at = 0; at < length; at++) bytes[used + at] = from[start + at] as number;
     this.bytesUsed = used + length;
     return used;
   }

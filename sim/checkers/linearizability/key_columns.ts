@@ -7,11 +7,20 @@
  * state is `required`, make it `state * factor + addend`", so an append extends a hash in constant time.
  * Hashes can collide, so an order of string operations is then replayed on their bytes.
  */
-import { EventType } from '../history/event_table.ts';
+import { EventType, RecentIds } from '../history/event_table.ts';
 import type { InitialValue } from '../history/initial_values.ts';
 import type { Timeline } from '../history/operation.ts';
 import type { OperationTable } from '../history/operation_table.ts';
-import { absent, hashFactor, nil, type ValueId, ValueKind, type ValueTable } from '../history/values.ts';
+import {
+  absent,
+  copyBytes,
+  hashFactor,
+  haveSameBytes,
+  nil,
+  type ValueId,
+  ValueKind,
+  type ValueTable,
+} from '../history/values.ts';
 import { initialSlot, Search, type StateMachine } from './wing_gong_lowe.ts';
 
 /** The functions of both models. A function's number is its index here. */
@@ -114,6 +123,9 @@ class KeyedRows {
   private readonly values: ValueTable;
   private readonly functionNumbers: readonly number[];
   private readonly keyNumbers = new Map<ValueId, number>();
+  private readonly recentKeys = new RecentIds((key) =>
+    this.keyNumbers.getOrInsertComputed(key, () => this.keyIds.push(key) - 1),
+  );
   private readonly rows: Int32Array;
   private readonly hasKeyField: boolean;
   /** Whether the values are `[key value]`. */
@@ -190,8 +202,7 @@ class KeyedRows {
     rows[rowWords * operation + 1] = f < get ? values.interned(value) : values.hashOf(value);
     rows[rowWords * operation + 2] = f < get ? other : values.first(value);
     rows[rowWords * operation + 3] = f < get ? 0 : values.second(value);
-    this.keyOf[operation] =
-      this.keyNumbers.get(key) ?? this.keyNumbers.getOrInsert(key, this.keyIds.push(key) - 1);
+    this.keyOf[operation] = this.recentKeys.get(key);
     return true;
   }
 
@@ -275,7 +286,9 @@ class ColumnMachine implements StateMachine {
   private readonly states: Int32Array;
   private readonly callRank: Int32Array;
   private readonly returnRank: Int32Array;
-  private text = new Uint8Array(256);
+  private text = new DataView(new ArrayBuffer(256));
+  /** Nothing reads it. It keeps the compiler from dropping the loads of `prefetch`. */
+  prefetched = 0;
 
   constructor(keys: SortedKeys, values: ValueTable) {
     const starts = keys.operationStarts;
@@ -357,7 +370,8 @@ class ColumnMachine implements StateMachine {
   /** Whether every get returns the string that the operations before it have built. */
   fitsBytes(order: Int32Array): boolean {
     const { rows } = this.keys;
-    const { bytes } = this.values;
+    const { view } = this.values;
+    this.prefetch();
     for (let place = 0, size = 0; place < order.length; place++) {
       const operation = order[place] as number;
       const row = rowWords * (this.start + operation);
@@ -365,17 +379,26 @@ class ColumnMachine implements StateMachine {
       const start = rows[row + 2] as number;
       const length = rows[row + 3] as number;
       if (f === put) size = 0;
-      if (f !== get && size + length > this.text.length) {
-        const grown = new Uint8Array(2 * (size + length));
-        grown.set(this.text);
-        this.text = grown;
+      if (f === get) {
+        if (length !== size || !haveSameBytes(this.text, 0, view, start, length)) return false;
+        continue;
       }
-      const { text } = this;
-      if (f !== get) for (let at = 0; at < length; at++) text[size++] = bytes[start + at] as number;
-      else if (length !== size) return false;
-      else for (let at = 0; at < length; at++) if (text[at] !== bytes[start + at]) return false;
+      if (size + length + 4 > this.text.byteLength)
+        this.text = new DataView(this.text.buffer.transfer(2 * (size + length + 4)));
+      copyBytes(view, start, this.text, size, length);
+      size += length;
     }
     return true;
+  }
+
+  /** A key's strings are spread over the whole table. In a loop of their own, their cache misses overlap. */
+  private prefetch(): void {
+    const { rows } = this.keys;
+    const { bytes } = this.values;
+    let bits = 0;
+    for (let operation = this.start; operation < this.start + this.count; operation++)
+      bits |= bytes[rows[rowWords * operation + 2] as number] as number;
+    this.prefetched = bits;
   }
 
   idsOf(order: Int32Array): number[] {

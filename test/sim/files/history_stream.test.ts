@@ -36,7 +36,9 @@ describe('a history in chunks', () => {
     const chunks = streamHistory(path, (all) => Array.from(all, (each) => Buffer.from(each).toString()));
     expect(chunks.length).toBeGreaterThan(4);
     expect(chunks.join('')).toBe(text);
-    expect(operationsOf(streamHistory(path, parseRecorded))).toEqual(operationsOf(parseRecorded(text)));
+    expect(operationsOf(streamHistory(path, (all) => parseRecorded(all)))).toEqual(
+      operationsOf(parseRecorded(text)),
+    );
   });
 
   it.each([

@@ -3,7 +3,8 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { checkRecording } from '../../../../sim/api/checkers.ts';
 import { OperationTable } from '../../../../sim/checkers/history/operation_table.ts';
 import { declined, ValueScanner } from '../../../../sim/checkers/history/value_scanner.ts';
-import { hashStep } from '../../../../sim/checkers/history/values.ts';
+import { ByteCursor } from '../../../../sim/checkers/history/history_bytes.ts';
+import { hashStep, ValueTable } from '../../../../sim/checkers/history/values.ts';
 import { checkParsedHistory, parseRecorded } from '../../../../sim/files/history_file.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { randomFile } from './random_files.ts';
@@ -143,4 +144,33 @@ it.each<[string, ...(readonly [string, string, string?])[]]>([
   ['line 2: expected a response without a key', ['read', ':value nil', ':key 2']],
 ])('keys must be consistent: %s (%#)', (message, ...operations) => {
   expect(() => checkRecording(oneByOne(...operations))).toThrow(message);
+});
+
+it('a :time is read exactly, whatever its length, and only if it is all digits', () => {
+  const scanned = (text: string): number | null => {
+    const cursor = new ByteCursor(`${text}, `);
+    const scanner = new ValueScanner(cursor, new ValueTable(false), false);
+    return cursor.hasMore() && scanner.scanInteger(0) === text.length ? (scanner.integer[0] ?? null) : null;
+  };
+  for (let length = 1; length <= 16; length++)
+    for (const digits of ['9'.repeat(length), '1029384756473829'.slice(0, length)]) {
+      expect(scanned(digits)).toBe(length > 15 ? null : Number(digits));
+      for (let at = 0; at < length; at++)
+        for (const other of '/:é')
+          expect(scanned(digits.slice(0, at) + other + digits.slice(at + 1))).toBeNull();
+    }
+});
+
+it('a string is the same whether it is scanned or parsed, wherever it has an unusual character', () => {
+  for (const odd of ['é', '\\"', '\\\\', '\t', 'b'])
+    for (let at = 0; at < 9; at++) {
+      const text = `${'a'.repeat(at)}${odd}${'a'.repeat(8 - at)}`;
+      // The escape leaves the last string to the parser.
+      const steps = [
+        ['put', `:value "${text}"`],
+        ['append', ':value "c"'],
+        ['get', ':value nil', `:value "${text}\\u0063"`],
+      ] as const;
+      expect(checkRecording(oneByOne(...steps)).verdict).toBe('passed');
+    }
 });
