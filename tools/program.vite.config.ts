@@ -1,8 +1,8 @@
 // Bundles the CLI, its worker threads and the library into a few files. They load in a third of the time, and
 // run faster because V8 optimizes constants within a module but not imported ones.
 //
-// `--mode quick` leaves out what a run does not need: source maps, licences and the precomputed scenario list.
-// `--mode bench` bundles the benchmark in the same way as the CLI.
+// `--mode quick` leaves out what a run does not need: source maps, licences and the precomputed scenario
+// list. `--mode bench` bundles the benchmark in the same way as the CLI.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { decode, encode } from '@jridgewell/sourcemap-codec';
@@ -164,8 +164,9 @@ const copiedAssets: Plugin = {
 };
 
 /**
- * A stack trace needs only files and lines, so the maps lose their columns and names. The sources are emptied and not
- * omitted, because vitest warns about each map whose sources it cannot find if a project links to detcd.
+ * A stack trace needs only files and lines, so the maps lose their columns and names. The sources are emptied
+ * and not omitted, because vitest warns about each map whose sources it cannot find if a project links to
+ * detcd.
  */
 const compactMaps: Plugin = {
   name: 'compact-maps',
@@ -249,7 +250,8 @@ function configOf({
       outDir: at(outDir),
       // Two bundles share the directory. tools/build_targets.ts empties it.
       emptyOutDir: false,
-      // Node parses every module before it runs the first. With `using`, an older one would not reach the guard.
+      // Node parses every module before it runs the first. With `using`, an older one would not reach the
+      // guard.
       target: 'es2025',
       minify: false,
       sourcemap: mode !== 'quick',
@@ -287,7 +289,8 @@ const groups = [
   { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
   { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
   { name: 'zod', test: /node_modules[\\/]zod[\\/]/, priority: 2 },
-  // A group has its modules' imports too. These are all that `init`, `check` and the dumps need of the simulator.
+  // A group has its modules' imports too. These are all that `init`, `check` and the dumps need of the
+  // simulator.
   {
     name: 'basics',
     test: /\/(?:core\/base\/duration|sim\/base\/(?:bounded_map|literal|seed)|sim\/trace\/(?:run_info|untrusted_input))\.ts/,

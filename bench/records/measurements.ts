@@ -80,7 +80,7 @@ export const measurements: Record<string, Measurement> = {
     command: 'npm run bench -- porcupine',
     table: {
       columns: ['History', 'Checker', 'Verdict', 'Wall seconds', 'CPU seconds', 'Peak MB'],
-      // Every large history, and the small ones with the greatest loss and win.
+      // Every large history, and a loss and a win on small ones.
       row: /^(Jepsen's etcd logs|[\d,]+00,000 .*?|5,000 on 1 key) {2,}(\w+) {2,}(.+?) {2,}(\S+) +(\S+) +(\d+)$/gm,
     },
     usesGo: true,

@@ -1,4 +1,7 @@
-/** Cuts a history file into chunks of whole lines. Every thread that reads a part of it cuts at the same bytes. */
+/**
+ * Cuts a history file into chunks of whole lines. Every thread that reads a part of it cuts at the same
+ * bytes.
+ */
 import { constants } from 'node:buffer';
 import { EventTable } from '../checkers/history/event_table.ts';
 import { ByteCursor, newline } from '../checkers/history/history_bytes.ts';
@@ -43,7 +46,9 @@ export function* chunksBetween(
   }
 }
 
-/** Scans some chunks of a file of maps. Their bytes need not be valid, because the file's reader checks them. */
+/**
+ * Scans some chunks of a file of maps. Their bytes need not be valid, because the file's reader checks them.
+ */
 export function scanSegment(chunks: Iterable<Chunk>, isJson: boolean): ScannedSegment {
   let position = 0;
   const cursor = new ByteCursor(

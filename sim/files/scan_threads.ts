@@ -28,7 +28,9 @@ export interface ScanTask {
   readonly file: number;
   readonly isJson: boolean;
   readonly segmentBytes: number;
-  /** Shared cells with numbers of segments: the last that a thread took, and the one that the reader is in. */
+  /**
+   * Shared cells with numbers of segments: the last that a thread took, and the one that the reader is in.
+   */
   readonly lastClaimed: Int32Array;
   readonly reached: Int32Array;
   /** It gets the number of each scanned segment, and its result. */

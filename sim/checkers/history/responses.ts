@@ -115,7 +115,9 @@ function hasStatus(f: string, model: string): boolean {
   return f === 'acquire' || f === 'release' || (f === 'add' && model.includes('counter'));
 }
 
-/** Returns how to read a result, or null if it is the call's own value or data. Both are without their key. */
+/**
+ * Returns how to read a result, or null if it is the call's own value or data. Both are without their key.
+ */
 function readingOf(f: string, called: Edn, result: Edn, model: string): Reading | 'unclear' | null {
   if (result === null) return f === 'dequeue' || f === 'pop' ? 'empty' : null;
   const isEchoing = echoing.has(f) || puts(f, model);

@@ -29,8 +29,8 @@ const exactDigitsMax = 15;
 const powersOfTen = Float64Array.of(1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7);
 
 /**
- * True only if four bytes are ASCII without a quote, a backslash or a control character. Each term sets the top
- * bit of a byte that is one of those.
+ * True only if four bytes are ASCII without a quote, a backslash or a control character. Each term sets the
+ * top bit of a byte that is one of those.
  */
 function isPlainText(word: number): boolean {
   const quotes = (word ^ 0x22222222) - 0x01010101;
