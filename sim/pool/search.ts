@@ -2,11 +2,11 @@
  * The one search. `simTest`, `detcd swarm`, `detcd compare`, the fleet and the library's `search` all call
  * it, and differ only in their options and in what they print:
  *
- *     plan       stored failures, single faults, then seeds            search_plan.ts
- *     resume     take over earlier results, if they still hold         resume.ts
- *     schedule   in order until one fails, or all in worker threads    ordered_scheduler.ts, pool_scheduler.ts
- *     execute    one run, with the checks that take replays            execute_run.ts, confirm.ts
- *     judge      the verdict, as `detcd show` gives it for shards      sim/report/swarm_report.ts
+ *     plan       stored failures, single faults, then seeds           search_plan.ts
+ *     resume     take over earlier results, if they still hold        resume.ts
+ *     schedule   in order until one fails, or in worker threads       ordered_scheduler.ts, pool_scheduler.ts
+ *     execute    one run, with the checks that take replays           execute_run.ts, confirm.ts
+ *     judge      the verdict, as `detcd show` gives it for shards     sim/report/swarm_report.ts
  */
 import type { StructuredMessage } from '../base/message.ts';
 import { type CampaignResults, collect } from '../report/swarm_report.ts';

@@ -16,9 +16,16 @@ type Property = readonly [holder: object, key: PropertyKey, descriptor: Property
 const otherGlobals = new Set(['globalThis', 'console', 'WebAssembly', 'WeakRef', 'FinalizationRegistry']);
 let holders: readonly object[] | undefined;
 
-/** The state at the run's first boot, and the processes that have booted since. */
-let run:
-  { readonly original: Map<object, Map<PropertyKey, PropertyDescriptor>>; loops: EventLoop[] } | undefined;
+/** The state at a run's first boot, and the processes that have booted since. */
+interface RunState {
+  readonly original: Map<object, Map<PropertyKey, PropertyDescriptor>>;
+  loops: EventLoop[];
+}
+
+/** Another copy of detcd than the one that boots a program may end the run. */
+const shared = ((globalThis as Record<symbol, { run?: RunState | undefined } | undefined>)[
+  Symbol.for('detcd: built-in objects')
+] ??= {});
 
 function findHolders(): object[] {
   const names = runInNewContext('Object.getOwnPropertyNames(this)') as string[];
@@ -40,7 +47,7 @@ const descriptorOf = (holder: object, key: PropertyKey): PropertyDescriptor =>
 /** Takes back the properties that were added or replaced during the run, and returns them. */
 function takeChanges(): Property[] {
   const changes: Property[] = [];
-  for (const [holder, original] of run?.original ?? [])
+  for (const [holder, original] of shared.run?.original ?? [])
     for (const key of keysOf(holder)) {
       const [before, now] = [original.get(key), descriptorOf(holder, key)];
       if (before !== undefined && Object.is(before.value, now.value) && before.get === now.get) continue;
@@ -52,10 +59,10 @@ function takeChanges(): Property[] {
 
 /** Gives a process that is about to evaluate its modules built-in objects without the data of any other. */
 export function resetBuiltIns(loop: EventLoop): void {
-  if (run?.loops.includes(loop) === true) return;
+  if (shared.run?.loops.includes(loop) === true) return;
   outsideProcess(() => {
     const changes = takeChanges();
-    run ??= {
+    const run = (shared.run ??= {
       original: new Map(
         (holders ??= findHolders()).map((holder) => [
           holder,
@@ -63,7 +70,7 @@ export function resetBuiltIns(loop: EventLoop): void {
         ]),
       ),
       loops: [],
-    };
+    });
     const running = run.loops.filter(({ host }) => !host.hasEnded);
     for (const { properties } of running) for (const change of changes) properties.set(...change);
     run.loops = [...running, loop];
@@ -77,5 +84,5 @@ export function resetBuiltIns(loop: EventLoop): void {
 /** Takes back the changes of a run that has ended. */
 export function restoreBuiltIns(): void {
   takeChanges();
-  run = undefined;
+  shared.run = undefined;
 }

@@ -1,9 +1,9 @@
 /** Checks that what a program prints depends neither on earlier runs nor on being observed. */
 import { deserialize, serialize } from 'node:v8';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { runScenario } from '../../../../../sim/run/run.ts';
-import { retireWorker } from '../../../../../sim/runtimes/node/session.ts';
-import { scenarioOf, simulated } from '../project.ts';
+import { runScenario } from '../../../../sim/run/run.ts';
+import { retireWorker } from '../../../../sim/runtimes/node/session.ts';
+import { scenarioOf, simulated } from './project.ts';
 
 const prelude = `const [http, http2, https, util] = ['http', 'http2', 'https', 'util'].map((name) => require(name));
   const show = (...all) => console.log(util.inspect(all, { depth: 9, showHidden: true }), util.inspect(all, { depth: 9, customInspect: false }));`;
