@@ -102,15 +102,15 @@ describe('a response', () => {
       expect(summaryOf([['write', value], read(value)])).toEqual(['passed']);
   });
 
-  it.each<Step>([
+  it.each<[string, string, string]>([
     ['write', '1', 'false'],
     ['append', '"a"', 'false'],
     ['enqueue', '1', 'false'],
     ['acquire', 'nil', ':busy'],
     ['add', '-1', 'false'],
     ['add', '-1', '"ERR"'],
-  ])('is refused if it may mean a failure: %s %s, returned %s', (...step) => {
-    expect(() => summaryOf([step])).toThrow(/^line 2: .*log :type :fail$/);
+  ])('is refused if it may mean a failure: %s %s, returned %s', (f, request, response) => {
+    expect(() => summaryOf([[f, request, response]])).toThrow(/^line 2: .*log :type :fail$/);
   });
 });
 
