@@ -9,8 +9,9 @@
  *     200 503 200 200    a long run without a success         a success
  *
  * A single abnormal outcome after ten normal ones is ignored, because the baseline may have missed a rare
- * one. Any other is a failure, after which the kind needs ten normal outcomes in a row. It also needs as many
- * as it had between its failures, or a kind that fails at random would pass on its first lucky series.
+ * one. That excuses any number of rejections, but only one error. Any other is a failure, after which the
+ * kind needs ten normal outcomes in a row. It also needs as many as it had in the short series between its
+ * failures, or a kind that fails at random would pass on its first lucky series.
  *
  * Only an operation that starts after the deadline, or that hangs for that long, is a violation. So neither a
  * workload that sleeps nor a shrinker that removes operations can cause one.
@@ -170,6 +171,8 @@ class KindGoal implements LastingGoal {
   /** The normal operations in the short series that failures have ended. */
   private normalBefore = 0;
   private shortfalls = 0;
+  /** The errors that have each ended a series of ten or more normal operations. */
+  private rareErrors = 0;
   /** The value of `all.count` after its last operation. */
   private countAtLast = 0;
   /** The number of all operations from one of this kind to the next. */
@@ -201,7 +204,7 @@ class KindGoal implements LastingGoal {
       if (this.normalInRow < streakMax) {
         this.failures.push(attempt);
         this.normalBefore += this.normalInRow;
-      }
+      } else if (rank < worst && rank === Rank.unserved && ++this.rareErrors > 1) this.failures.push(attempt);
       [this.normalInRow, this.recoveredNs] = [0, undefined];
     } else {
       this.normalInRow++;

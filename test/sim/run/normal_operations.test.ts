@@ -139,6 +139,15 @@ describe('a kind of operation', { tags: 'slow' }, () => {
     expect(count).toBeGreaterThan(60);
   });
 
+  it('may have a few rare errors, but not for good', () => {
+    const failsEvery15th = (timesMax: number) => {
+      let count = 0;
+      return (atMs: number) => (atMs > 4000 && ++count % 15 === 0 && count <= 15 * timesMax ? down : 'ok');
+    };
+    expect(infoOf(failsEvery15th(4), { recoveryMs: 5000 }).verdict.passed).toBe(true);
+    expect(idsOf(infoOf(failsEvery15th(Infinity), { recoveryMs: 5000 }))).toEqual(['workload/serves-again']);
+  });
+
   it.each([
     [Infinity, 'workload/stopped'],
     [20, 'workload/ended-failing'],
