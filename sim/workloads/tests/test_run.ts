@@ -124,7 +124,7 @@ export class TestRun {
     const executions = yield this.stepOf(state, round);
     const [first] = executions;
     const [failure] = executions.flatMap((execution) =>
-      execution.failures
+      this.failuresOf(execution)
         .filter((each) => !this.report.isKnown(execution, each))
         .map((result) => ({ execution, result })),
     );
@@ -146,6 +146,23 @@ export class TestRun {
       state.passesBefore += state.passesInRow;
       state.passesInRow = 0;
     }
+  }
+
+  /**
+   * Returns an execution's failures. After the faults, those include a skip of a test that always passes in
+   * the baseline, because many tests skip themselves if their server is down.
+   */
+  private failuresOf({ failures, results, startNs, step }: Execution): TestResult[] {
+    const { world, baseline } = this.context;
+    const skipped = results.filter(({ status }) => status === 'skipped');
+    if (failures.length > 0 || skipped.length === 0 || !world.hasHadFault || startNs < world.healedNs)
+      return failures;
+    const usual = baseline()?.tests?.find(({ file }) => file === step.file)?.tests ?? [];
+    const neverSkipped = new Set(
+      usual.flatMap((test) => (test.passed > 1 && test.skipped === undefined ? test.name : [])),
+    );
+    const failure = { lines: ['it was skipped, which it never is without faults'] };
+    return skipped.flatMap((result) => (neverSkipped.has(result.name) ? { ...result, failure } : []));
   }
 
   /** Returns the pause before a file that keeps getting a wrong answer. It ends by the deadline. */

@@ -52,6 +52,21 @@ describe('tests() under faults', { tags: 'slow' }, () => {
     ]);
   });
 
+  it.each([
+    [
+      'for good',
+      'isRestart',
+      [{ id: 'tests/pass-again', fields: { text: expect.stringMatching('skipped') } }],
+    ],
+    ['for a while', 'isRestart && process.uptime() < 3', []],
+    ['for good, as it does without faults', 'isRestart || ++count > 3', []],
+  ])('judges a test that skips itself after a restart %s', (_, isDown, violations) => {
+    const api = server(`return ${isDown} ? 500 : 200;`, `${restarts} let count = 0;`);
+    const body = `it('reads', async (t) => { if ((await call('GET').catch(() => {}))?.status !== 200) t.skip(); });`;
+    const { verdict } = infoOf(suiteOf(files(api, body), { ...outage(500), durationMs: 6000 }));
+    expect(verdict).toMatchObject({ passed: violations.length === 0, violations });
+  });
+
   it('fails if the tests pass again only for a moment', () => {
     const api = server(`if (isRestart && process.uptime() > 4) return 500; ${durable}`, restarts);
     const scenario = suiteOf(files(api, createAndRead), { ...outage(500), recoveryMs: 5000 });
