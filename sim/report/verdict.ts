@@ -43,7 +43,13 @@ export function runNoteLines(info: RunInfo, verbose = false): string[] {
   const { checks: _checks, service: _service, ...facts } = factsOf(info);
   const { tests, ...own } = notesOf({ ...facts, warnings: warningsBesidesObstacles(info) });
   const all = { ...own, ...(tests && (verbose || !isSuiteRun(info.activity)) && { tests }) };
-  if (verbose || info.verdict.violations.length === 0) return noteLines(all, verbose);
+  // With `verbose`, each check has its near match.
+  if (verbose) return noteLines(all, verbose);
+  if (info.verdict.violations.length === 0)
+    return [
+      ...(info.activity?.nearMatches ?? []).map(({ hint }) => printable(hint.message)),
+      ...noteLines(all),
+    ];
   const notes = all.notes.filter(({ kind }) => kindsOfFailure.includes(kind));
   return noteLines({ runs: 1, notes, knownFailures: all.knownFailures.filter(({ runs }) => runs > 0) });
 }
