@@ -43,7 +43,10 @@ export function checkModel(
   const hints = checked.some(({ isRandom }) => isRandom) ? [hintDetail(randomRequestHint)] : [];
   const violations = found.violations.map((each) => ({ ...each, details: [...each.details, ...hints] }));
   const report = { ...found, violations };
-  if (!operations.some(isSuccess)) return reportWithoutSuccess(report, scenario);
+  if (!operations.some(isSuccess)) {
+    const skipsAll = operations.length === 0 && all.some(({ operation }) => isSuccess(operation));
+    return reportWithoutSuccess(report, scenario, skipsAll);
+  }
   const leftOut =
     all.filter(({ operation }) => isSuccess(operation)).length - operations.filter(isSuccess).length;
   if (leftOut === 0) return report;
@@ -61,14 +64,22 @@ const isSuccess = ({ outcome }: AnyOperation): boolean => outcome.status === 'ok
  *
  *     case                             status          reason
  *     no workload                      unknown         no other seed would do better
+ *     it skips every operation         unknown         no fault explains that
  *     all seeds are checked together   not exercised   one seed may lose all its operations to faults
  *     each run is checked alone        unknown         nothing else would notice
  */
-function reportWithoutSuccess(report: CheckReport, scenario: CompleteScenario) {
+function reportWithoutSuccess(report: CheckReport, scenario: CompleteScenario, skipsAll: boolean) {
   const markChecks = (status: CheckResult['status'], detail: StructuredMessage): CheckResult[] =>
     report.checks.map((check) => ({ ...check, status, detail }));
   if (scenario.workload === undefined) {
     const detail = msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
+    return { checks: markChecks('unknown', detail), violations: [] };
+  }
+  if (skipsAll) {
+    const detail = msg(
+      'model/skips-all',
+      'the model checked nothing, because `skips` was true for every operation',
+    );
     return { checks: markChecks('unknown', detail), violations: [] };
   }
   // With this flag, rule 5 rejects the test if no seed exercised the model, so this run may pass.

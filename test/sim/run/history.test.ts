@@ -488,6 +488,12 @@ describe('a model of etcd', { tags: 'slow' }, () => {
     expect(textOf({ workload, nemesis: noFaults, model: { ...model, skips } })).toMatch(
       /linearizable apart from 3 operations that the model skips/,
     );
+    expect(runOn({ workload, nemesis: noFaults, model: { ...model, skips: () => true } })).toMatchObject({
+      passed: false,
+      checks: expect.arrayContaining([
+        expect.objectContaining({ detail: expect.objectContaining({ messageId: 'model/skips-all' }) }),
+      ]),
+    });
   });
 
   it('skips random requests only if it says so', () => {
