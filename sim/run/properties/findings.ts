@@ -14,6 +14,7 @@ import { logLineDetail, type PropertyReport, type ViolationContext } from '../..
 import { assertionOf, isBug } from '../machines/thrown.ts';
 import { framesAfterMessage, locate } from '../world/location.ts';
 import type { LogRecord, Logs } from '../world/logs.ts';
+import { isOnlyNew } from '../world/read_cursors.ts';
 import type { World } from '../world/world.ts';
 import { discardPromise } from '../machines/process.ts';
 import { type Finding } from '../scenario/service.ts';
@@ -61,6 +62,10 @@ export function unique(records: readonly LogRecord[], field: string): void;
 export function unique(values: readonly unknown[]): void;
 /** Throws if two items, or their values in `field`, are equal. The error's finding cites them. */
 export function unique(items: readonly unknown[], field?: string): void {
+  if (isOnlyNew(items))
+    throw new UsageError(
+      'unique() was given a list that was read with `onlyNew`, so it would miss a duplicate of an earlier item. Remove `onlyNew`.',
+    );
   currentAssertions()?.uniqueLengths.push(items.length);
   const { seen, compared } = comparedPrefixOf(items, field);
   for (const item of compared.length === 0 ? items : items.slice(compared.length)) {

@@ -14,6 +14,12 @@ export interface OnlyNewOption {
 /** Validates the second argument of `logs()`. */
 export const logsOptions = z.strictObject({ onlyNew: z.boolean().optional() });
 
+// A global symbol, because the scenario may have loaded another copy of this module than the runner.
+const onlyNewKey = Symbol.for('detcd: only new');
+
+/** Whether a list has only the latest items of a longer one, because it was read with `onlyNew`. */
+export const isOnlyNew = (list: readonly unknown[]): boolean => onlyNewKey in Object(list);
+
 /** The positions that one property has reached in lists that only grow. */
 export class ReadCursors {
   private readonly cursors = new Map<string, { event: number; from: number; to: number }>();
@@ -30,6 +36,7 @@ export class ReadCursors {
     if (cursor.event !== event) cursor.from = cursor.to;
     cursor.event = event;
     cursor.to = list.length;
-    return list.slice(cursor.from);
+    const items = list.slice(cursor.from);
+    return items.length === 0 ? items : Object.defineProperty(items, onlyNewKey, { value: true });
   }
 }

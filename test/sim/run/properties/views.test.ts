@@ -1,4 +1,7 @@
-/** The history and the logs that properties read: they are immutable, and an invariant can read each part once. */
+/**
+ * The history and the logs that properties read: they are immutable, and an invariant can read each part
+ * once.
+ */
 import { types } from 'node:util';
 import { describe, expect, it, vi } from 'vitest';
 import { steadyWrites } from '../../../../scenarios/api.ts';
@@ -163,6 +166,16 @@ describe('`onlyNew`', { tags: 'slow' }, () => {
     expect(runWith({ always: { early } }).violations).toMatchObject([
       { id: 'always/early', operations: [9] },
     ]);
+  });
+
+  it('is refused by unique(), which would compare only the lines of one event', () => {
+    const distinct = (onlyNew: boolean): Scenario => ({
+      always: { distinct: ({ logs }: RunState) => unique(logs('served', { onlyNew }), 'request') },
+    });
+    expect(() => runWith(distinct(true))).toThrow('Remove `onlyNew`');
+    expect(runWith(distinct(false)).violations).toMatchObject([{ id: 'always/distinct' }]);
+    const check = ({ logs }: RunState): void => unique(logs('served', { onlyNew: true }), 'atMs');
+    expect(violationsOf({ clients: 1, check })).toEqual([]);
   });
 
   it('is refused if it is misspelt, or given to measure()', () => {
