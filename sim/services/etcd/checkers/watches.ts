@@ -30,7 +30,7 @@ import {
   watchResponseKind,
 } from './history/etcd_history.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from '../../../checkers/linearizability/report.ts';
-import { writesTwice } from './api/rejections.ts';
+import { writesTwice } from './history/txn_writes.ts';
 import type { Changes } from './store/changes.ts';
 import {
   msg,

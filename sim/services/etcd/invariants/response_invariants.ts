@@ -38,7 +38,7 @@ import type { AuthResult } from '../../../../core/store/auth/errors.ts';
 import { type AuthInfo, SimpleTokens, type TokenGrant } from '../../../../core/store/auth/tokens.ts';
 import { growthBytes } from '../checkers/api/alarms.ts';
 import { apiGuarantees, missingRejection, unjustifiedRejection } from '../checkers/api/check.ts';
-import { writesTwice } from '../checkers/api/rejections.ts';
+import { writesTwice } from '../checkers/history/txn_writes.ts';
 import { storedLeases, type TokenHolder } from './backend_invariants.ts';
 import {
   msg,

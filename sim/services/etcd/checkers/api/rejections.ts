@@ -5,29 +5,10 @@ import { isAuthRequest, isRequestOp, newPasswordOf, validPeerUrls } from '../../
 import { encodeRequest } from '../../../../../core/api/wire.ts';
 import { type ByteString, fromText, toText } from '../../../../../core/base/bytes.ts';
 import { passwordBytesMax, storedNameBytesMax, txnOperationsMax } from '../../../../../core/limits.ts';
-import { inRange, toTheEnd } from '../history/etcd_history.ts';
+import { toTheEnd } from '../history/etcd_history.ts';
+import { writesTwice } from '../history/txn_writes.ts';
 import { type ApiRequest, type Exchange, hasSucceeded, operationsOf } from './exchanges.ts';
 import { allowedIf, type ApiModel, type ApiSettings, type Condition } from './model.ts';
-
-/**
- * Whether one execution of these txn operations can put a key twice, or both put and delete it. It compares
- * all pairs of operations instead of reusing core's algorithm, so that a bug there is caught.
- */
-export function writesTwice(operations: readonly RequestOp[]): boolean {
-  const hits = (put: RequestOp, other: RequestOp): boolean =>
-    put.kind === 'put' &&
-    (other.kind === 'delete_range'
-      ? inRange(put.put.key, other.delete_range.key, other.delete_range.range_end)
-      : other.kind === 'put' && other.put.key === put.put.key);
-  const before: RequestOp[] = [];
-  return operations.some((op) => {
-    if (op.kind === 'txn' && (writesTwice(op.txn.success) || writesTwice(op.txn.failure))) return true;
-    const writes = operations.length === 1 ? [] : operationsOf(op);
-    if (writes.some((one) => before.some((other) => hits(one, other) || hits(other, one)))) return true;
-    before.push(...writes);
-    return false;
-  });
-}
 
 const txnsOf = (request: ApiRequest) => (request.kind === 'txn' ? [...txnsIn(request.txn)] : []);
 const somePut =

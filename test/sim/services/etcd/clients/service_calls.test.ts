@@ -1,7 +1,13 @@
 /** The watches and the programs' calls in the history, and the text that workloads and properties see. */
 import { describe, expect, expectTypeOf, it } from 'vitest';
 import { type ByteString, fromExactText, fromText, toExactText } from '../../../../../core/base/bytes.ts';
-import { bytes, type EtcdScenario, prefixRange, text } from '../../../../../scenarios/api.ts';
+import {
+  bytes,
+  type EtcdScenario,
+  prefixRange,
+  text,
+  type WorkloadClient,
+} from '../../../../../scenarios/api.ts';
 import {
   callback,
   etcd,
@@ -194,7 +200,7 @@ it("gives the viewer the keys of a workload's txn, and whether it writes", slow,
       {
         ...calm,
         machines,
-        *workload({ etcd: client }) {
+        *workload({ etcd: client }: WorkloadClient) {
           const [get, remove] = [
             { kind: 'range', range: { key: 'a' } },
             { kind: 'delete_range', delete_range: { key: 'b' } },
