@@ -12,7 +12,7 @@ import { SortedMap } from '../../base/sorted_map.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { WatchEvent } from '../../store/watch/messages.ts';
 import type { EtcdClient, Outcome, Task, WatchHandle } from '../api.ts';
-import { prefixRange } from '../keys.ts';
+import { textPrefixRange } from '../keys.ts';
 import {
   type RecipeResult,
   deadlineNs,
@@ -90,7 +90,7 @@ export class Follower {
       if (this.pending.length > 0) return this.takeRevision();
       if (this.revision === 0) return yield* this.snapshotInTime(untilNs);
       this.watch ??= yield* this.client.watch({
-        ...prefixRange(this.prefix),
+        ...textPrefixRange(this.prefix),
         start_revision: this.revision + 1,
         fragment: true,
       });
@@ -174,7 +174,7 @@ export function* readAll(
     let revision = 0;
     let page: Outcome<RangeResponse>;
     do {
-      const { key, range_end } = prefixRange(prefix);
+      const { key, range_end } = textPrefixRange(prefix);
       const last = pairs[pairs.length - 1];
       // The first key after `last`.
       const from = last === undefined ? key : (`${last.key}\0` as ByteString);
@@ -230,7 +230,7 @@ export function* publish(
  * must hold for every key in the range.
  */
 function unchangedSince(prefix: ByteString, revision: number): Compare {
-  return { target: 'MOD', result: 'LESS', ...prefixRange(prefix), mod_revision: revision + 1 };
+  return { target: 'MOD', result: 'LESS', ...textPrefixRange(prefix), mod_revision: revision + 1 };
 }
 
 /**

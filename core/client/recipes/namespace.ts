@@ -4,7 +4,7 @@ import type { ClientRequest, SuccessResponse } from '../../api/rpcs.ts';
 import type { ByteString } from '../../base/bytes.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Outcome, Task, WatchUpdate, WatchHandle } from '../api.ts';
-import { endOfKeys, prefixEnd } from '../keys.ts';
+import { endOfKeys, textPrefixRange } from '../keys.ts';
 
 interface Keys {
   readonly key: ByteString;
@@ -84,7 +84,9 @@ class Namespace {
   rangeEnd({ range_end }: { readonly range_end?: ByteString }): { readonly range_end?: ByteString } {
     if (range_end === undefined || range_end.length === 0) return {};
     // An unbounded range ends at the end of the prefix.
-    return { range_end: range_end === endOfKeys ? prefixEnd(this.prefix) : this.key(range_end) };
+    return {
+      range_end: range_end === endOfKeys ? textPrefixRange(this.prefix).range_end : this.key(range_end),
+    };
   }
 
   keys<Request extends Keys>(request: Request): Request {

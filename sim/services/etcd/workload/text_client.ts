@@ -15,7 +15,7 @@ import type {
   Task,
   WatchOptions,
 } from '../../../../core/client/api.ts';
-import * as keys from '../../../../core/client/keys.ts';
+import { textPrefixRange } from '../../../../core/client/keys.ts';
 
 /** A request whose keys, values and names are any strings. */
 export type WithStrings<Data> = Data extends ByteString
@@ -112,5 +112,5 @@ export const prefixEnd = (prefix: string): ByteString => prefixRange(prefix).ran
 
 /** Returns the range of all keys that begin with `prefix`. An empty prefix means all keys. */
 export function prefixRange(prefix: string): { readonly key: ByteString; readonly range_end: ByteString } {
-  return decoded(keys.prefixRange(fromExactText(prefix)));
+  return textPrefixRange(prefix);
 }

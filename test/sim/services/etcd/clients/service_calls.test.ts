@@ -4,8 +4,10 @@ import { type ByteString, fromExactText, fromText, toExactText } from '../../../
 import {
   bytes,
   type EtcdScenario,
+  Follower,
   prefixRange,
   text,
+  withNamespace,
   type WorkloadClient,
 } from '../../../../../scenarios/api.ts';
 import {
@@ -261,6 +263,29 @@ describe('keys and values', () => {
       [`${word}/b`, word],
     ];
     expect(read.slice(-3)).toEqual([pairs, pairs, pairs]);
+  });
+
+  it.each([
+    ['ÿ', 'Ā'],
+    ['\x7f', '\udc80'],
+    ['\udcff', '0'],
+    ['\uffff', '🦀'],
+  ])('keep a recipe with a prefix that ends in %j from a key that ends in %j', slow, (last, next) => {
+    const prefix = bytes(`/${last}`);
+    const read: unknown[] = [];
+    run({
+      ...calm,
+      machines,
+      *workload({ etcd: client }) {
+        for (const key of [`${prefix}a`, `/${next}`, '0']) yield* client.put(key, '');
+        const all = yield* withNamespace(client, prefix).range(prefixRange(''));
+        if (all.status === 'ok') read.push(all.response.kvs.map(({ key }) => key));
+        const follower = new Follower(client, prefix);
+        yield* follower.next(100);
+        read.push(follower.all().map(({ key }) => key));
+      },
+    });
+    expect(read.slice(-2)).toEqual([['a'], [`${prefix}a`]]);
   });
 });
 
