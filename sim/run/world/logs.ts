@@ -40,6 +40,8 @@ const continuationsMax = 200;
 /** All lines of a run. An invariant reads them after every event, so each topic scans each line only once. */
 export class Logs {
   readonly lines: LogLine[] = [];
+  /** The machines whose lines match no topic. */
+  readonly machinesWithoutTopics = new Set<string>();
   private readonly entries: (LogEntry & { readonly record: LogRecord })[] = [];
   private readonly topics = new Map<
     string,
@@ -65,7 +67,7 @@ export class Logs {
       text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
     for (; index.scanned < this.lines.length; index.scanned++) {
       const { headings, record } = this.entryAt(index.scanned);
-      if (topic === '' || headings.some(matches)) index.found.push(record);
+      if (topic === '' || (this.hasTopics(index.scanned) && headings.some(matches))) index.found.push(record);
     }
     const { found, copies } = index;
     const records =
@@ -101,15 +103,19 @@ export class Logs {
     return [...this.topics].map(([topic, { found }]) => ({ topic, count: found.length }));
   }
 
-  /** The message of every line, without prefixes and colours. */
+  /** The message of every line that can match a topic, without prefixes and colours. */
   messages(): string[] {
-    return this.lines.map((_, at) => this.entryAt(at).message);
+    return this.lines.flatMap((_, at) => (this.hasTopics(at) ? this.entryAt(at).message : []));
   }
 
   /** Returns the first line of a machine's last log entry up to `atMs`. That usually says why it exited. */
   lastLineOf(machine: string, atMs: number): string {
     const line = this.lines.findLast((each) => each.machine === machine && each.atNs / nsPerMs <= atMs);
     return withoutColours(line?.text.split('\n', 1)[0] ?? '(no output)');
+  }
+
+  private hasTopics(at: number): boolean {
+    return !this.machinesWithoutTopics.has((this.lines[at] as LogLine).machine);
   }
 
   private entryAt(at: number): LogEntry & { readonly record: LogRecord } {

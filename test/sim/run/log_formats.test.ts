@@ -64,3 +64,12 @@ it('reads back what util.inspect prints', async () => {
     deep: { a: { b: '[Object]' } },
   });
 });
+
+it('matches no topic with a line of a machine without topics, but still lists that line', () => {
+  const logs = logsOf('{"msg":"stopped stream reader"}');
+  logs.machinesWithoutTopics.add('a');
+  logs.add({ machine: 'c1', atNs: 0, event: 1, text: 'stopped' });
+  expect(logs.find('stopped').map(({ machine }) => machine)).toEqual(['c1']);
+  expect(logs.messages()).toEqual(['stopped']);
+  expect(logs.find()).toHaveLength(2);
+});

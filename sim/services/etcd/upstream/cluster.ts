@@ -136,6 +136,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> {
     };
     const runtimes = new Map<string, Runtime>();
     for (const machine of machines) {
+      // etcd's own lines begin with words such as "stopped" and "saved". A topic must select the same lines
+      // as on the built-in etcd.
+      world.logs.machinesWithoutTopics.add(world.nameOf(machine.number));
       for (const version of versionsOf(machine.number)) {
         const runtime = runtimes.getOrInsertComputed(version, () => this.createRuntime(version));
         // Like detcd's own members, one that has exited stays down until the nemesis or the recovery restarts

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../../../core/base/ids.ts';
 import { bytes } from '../../../../../core/client/keys.ts';
 import { catalogue } from '../../../../../scenarios/catalogue.ts';
-import { etcd } from '../../../../../sim/api/library.ts';
+import { etcd, none } from '../../../../../sim/api/library.ts';
 import type { NemesisOptions } from '../../../../../sim/faults/strategies/default_nemesis.ts';
 import { type RunRequest, runScenario } from '../../../../../sim/run/run.ts';
 import { effectOf } from '../../../../../sim/services/etcd/faults/context.ts';
@@ -364,7 +364,8 @@ describe.runIf(hasGo)('upstream etcd', () => {
           yield* nemesis.admin('moveLeader', nemesis.followers()[0] ?? 0, nemesis.leader());
         }
       },
-      check: ({ logs }) => logs('expired').length === 1,
+      // etcd logs "starting an etcd server", but a topic selects no line of a member.
+      check: ({ logs }) => logs('expired').length === 1 && none(logs('starting')),
     };
     const { info } = runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' });
     expect(violatedIn(info)).toEqual([]);
