@@ -86,10 +86,17 @@ const phrases: Readonly<Record<BoundaryKind, Phrase>> = {
     msg('trigger/connect', 'just as {machine} connects to {target}', { machine, target }),
   accept: ({ machine, target }) =>
     msg('trigger/accept', 'just as {machine} accepts a connection from {target}', { machine, target }),
-  receive: ({ machine, target, text }) =>
-    text === ''
+  receive: ({ machine, target, text }) => {
+    // The boundary of an etcd client names no member, because any of them may respond.
+    if (target === '' && text !== '')
+      return msg('trigger/receive-response', 'just as {machine} receives a response ({text})', {
+        machine,
+        text,
+      });
+    return text === ''
       ? msg('trigger/receive-data', 'just as {machine} receives data from {target}', { machine, target })
-      : msg('trigger/receive', 'just as {machine} receives {text} from {target}', { machine, target, text }),
+      : msg('trigger/receive', 'just as {machine} receives {text} from {target}', { machine, target, text });
+  },
   send: ({ machine, target, text }) =>
     text === ''
       ? msg('trigger/send-data', 'right after {machine} sends data to {target}', { machine, target })

@@ -3,6 +3,7 @@ import assert from 'node:assert';
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../../../core/client/keys.ts';
 import { recipeLock } from '../../../../scenarios/etcd/recipe_lock.ts';
+import { describeTrigger } from '../../../../sim/faults/trigger.ts';
 import { completeScenario } from '../../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../../sim/run/run.ts';
 import type { RunState } from '../../../../sim/run/scenario/scenario.ts';
@@ -196,4 +197,9 @@ describe('a client', { tags: 'slow' }, () => {
     });
     expect(Math.round((timesOf(state, 'failed').at(-1) as number) / 100_000)).toBe(10);
   });
+});
+
+it("describes a fault at a client's response without a sender", () => {
+  const { message } = describeTrigger({ machine: 4, kind: 'receive', text: 'put' }, () => 'c1');
+  expect(message).toBe('just as c1 receives a response (put)');
 });
