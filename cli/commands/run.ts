@@ -159,8 +159,10 @@ function examine(
   reproduce: string,
 ): RunFile {
   const isRepeated = !isBuiltIn(request.scenario);
-  const { file, divergence } = withProgress('check', 'repeating the run', () =>
-    examineRun(request, executed, { isRepeated }),
+  const { file, divergence } = withProgress(
+    'check',
+    isRepeated ? 'repeating the run' : 'looking for leaks',
+    () => examineRun(request, executed, { isRepeated }),
   );
   // No replay can explain a run that does not repeat.
   if (divergence !== undefined) return redacted(request, file);

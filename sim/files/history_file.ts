@@ -50,7 +50,7 @@ import { counterUnread } from '../checkers/objects/tallies.ts';
 import { describeMalformed } from '../services/etcd/checkers/store/malformed.ts';
 import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transactions/levels.ts';
 import type { KeyOrder } from '../checkers/transactions/register_order.ts';
-import { msg, type StructuredMessage } from '../base/message.ts';
+import { msg, type StructuredMessage, templateKey } from '../base/message.ts';
 import type { Violation } from '../trace/violation.ts';
 import { countText } from '../checkers/history/messages.ts';
 import { toKvOperation } from '../services/etcd/checkers/register_conversion.ts';
@@ -287,11 +287,11 @@ function withTotals(
   violations: readonly HistoryViolation[],
   totals?: ReadonlyMap<string, number>,
 ): HistoryViolation[] {
-  const kinds = Map.groupBy(violations, ({ id, messageId }) => `${id} ${messageId}`);
+  const kinds = Map.groupBy(violations, (each) => `${each.id} ${templateKey(each)}`);
   const counts = new Map(Array.from(kinds.values(), (like) => [like[0], like.length]));
   return violations.map((each) => {
     const count = counts.get(each);
-    return count === undefined ? each : { ...each, total: totals?.get(each.messageId) ?? count };
+    return count === undefined ? each : { ...each, total: totals?.get(templateKey(each)) ?? count };
   });
 }
 

@@ -20,6 +20,7 @@ import {
   msg,
   type PendingMessage,
   type StructuredMessage,
+  templateKey,
 } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 import { counted, indented, tiedTimes, withRemark } from '../history/messages.ts';
@@ -416,9 +417,9 @@ export function checkWithTally(
     const totals = new Map<string, number>();
     // The first of each kind is kept, however many of other kinds precede it.
     const violations = (isMessage(found) ? [] : found).filter(({ text }, at) => {
-      const { messageId } = text({ operation: '' });
-      const before = totals.get(messageId) ?? 0;
-      totals.set(messageId, before + 1);
+      const key = templateKey(text({ operation: '' }));
+      const before = totals.get(key) ?? 0;
+      totals.set(key, before + 1);
       return at < violationsMax || before === 0;
     });
     return {

@@ -186,7 +186,7 @@ export class History {
     const names = this.services.map(({ name }) => name);
     if (filter.service !== undefined && !names.includes(filter.service))
       throw new UsageError(
-        `history(): \`service\` has "${filter.service}", which is not the name of an etcd() in \`machines\`. ${names.length === 0 ? 'Remove it.' : `Use ${names.join(' or ')}.`}`,
+        `history(): \`service\` has "${filter.service}", which names no service whose calls are recorded. ${names.length === 0 ? 'Remove it.' : `Use ${names.join(' or ')}.`}`,
       );
     if (typeof during !== 'string') return;
     const ofServices = this.injector.faults.all.filter(

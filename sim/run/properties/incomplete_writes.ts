@@ -121,7 +121,7 @@ function noteUnverifiedCommits(
     world.warn(
       msg(
         'writes/embedded',
-        'A power loss may have undone acknowledged commits of SQLite. To find out, write a property that reads the data.',
+        'A power loss may have undone acknowledged commits of an embedded database. To find out, write a property that reads the data.',
       ),
       { kind: 'unchecked' },
     );

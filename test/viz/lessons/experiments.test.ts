@@ -192,7 +192,7 @@ const sentenceChecks: Readonly<Record<ExperimentName, Readonly<Record<string, Se
     'No machine may die': (e) => tolerates(e, 0),
     '{} of {} machines may die': (e, dead, all) => [
       tolerates(e, Number(dead)),
-      e.run.machines.length === Number(all),
+      e.run.machines.filter(({ isClient }) => !isClient).length === Number(all),
     ],
     'c1 receives “done” as long as at least {} of {} machines are alive.': (e, alive, all) =>
       tolerates(e, Number(all) - Number(alive)),

@@ -76,6 +76,7 @@ export type WatchInput = { readonly kind: 'watch' } & Omit<WatchCreateRequest, '
 
 /** The changes that an established watch has delivered so far. */
 export interface WatchOutput {
+  /** Always `watch`. */
   readonly kind: 'watch';
   /** The first revision that it covers: its `start_revision`, or else the one after its creation. */
   readonly startRevision: number;

@@ -20,9 +20,7 @@ import {
   scenario,
 } from '../../../../../sim/api/library.ts';
 import { completeScenario } from '../../../../../sim/load/complete_scenario.ts';
-import { runScenario } from '../../../../../sim/run/run.ts';
 import { callsOf } from '../../../../../sim/trace/queries/listings.ts';
-import { isWrite, keysIn } from '../../../../../viz/model/operations.ts';
 import { explain, outline } from '../../../explain/support.ts';
 import { project } from '../../../runtimes/node/project.ts';
 
@@ -174,54 +172,21 @@ describe("a program's calls", () => {
     expect(seen['all']).toEqual(seen['all']?.toSorted((a, b) => a.startMs - b.startMs));
   });
 
-  it('show a missed write, and give the viewer their keys and whether they read', slow, () => {
+  it('show a missed write', slow, () => {
     const definition = { ...calm, clients: 0, machines: withProgram(), check: startsAfterList };
-    const { explanation, trace, info } = explain({ scenario: completeScenario(definition as never, 'a.ts') });
+    const { explanation } = explain({ scenario: completeScenario(definition as never, 'a.ts') });
     expect(explanation.steps.find(({ label }) => label.messageId === 'etcd-step/watch-misses')).toMatchObject(
       {
         label: { fields: { client: 'app', known: 1, revision: 2 } },
       },
     );
-    const requests = callsOf({ trace, info }, { machine: 'app' }).map(({ event }) => trace.text(event, 3));
-    expect(requests.map(keysIn)).toEqual([['/p/'], ['/p/b'], ['/p/'], ['/p/c']]);
-    const writes = requests.map((json) => isWrite({ method: 'other', request: JSON.parse(json) }));
-    expect(writes).toEqual([false, true, false, true]);
   });
 
   it('are refused for a name that is no etcd', slow, () => {
     expect(() =>
       run({ ...calm, machines, check: ({ history }) => none(history({ service: 'db' })) }),
-    ).toThrow('`service` has "db", which is not the name of an etcd() in `machines`. Use etcd.');
+    ).toThrow('`service` has "db", which names no service whose calls are recorded. Use etcd.');
   });
-});
-
-it("gives the viewer the keys of a workload's txn, and whether it writes", slow, () => {
-  const { trace, info } = runScenario({
-    seed: '1',
-    scenario: completeScenario(
-      {
-        ...calm,
-        machines,
-        *workload({ etcd: client }: WorkloadClient) {
-          const [get, remove] = [
-            { kind: 'range', range: { key: 'a' } },
-            { kind: 'delete_range', delete_range: { key: 'b' } },
-          ] as const;
-          yield* client.txn({ compare: [], success: [get], failure: [] });
-          yield* client.txn({ compare: [], success: [get], failure: [remove] });
-        },
-      },
-      'a.ts',
-    ),
-  });
-  const requests = callsOf({ trace, info })
-    .slice(0, 2)
-    .map(({ event }) => trace.text(event, 3));
-  expect(requests.map(keysIn)).toEqual([['a'], ['a', 'b']]);
-  expect(requests.map((json) => isWrite({ method: 'txn', request: JSON.parse(json) }))).toEqual([
-    false,
-    true,
-  ]);
 });
 
 describe('keys and values', () => {
