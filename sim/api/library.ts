@@ -67,7 +67,7 @@ export type {
   SearchOptions,
   SearchPlan,
   SearchResult,
-  SearchVerdict,
+  OverallVerdict,
   SeedResult,
 } from '../testing/library_search.ts';
 // With `declaration` set, TypeScript must name the type of an exported scenario. It finds the names only in

@@ -57,12 +57,7 @@ export type { Isolation, StmCommit, StmTransaction, TransactionBody } from '../.
 export type { AutoCompaction } from '../../core/limits.ts';
 export type { MessageTypeName } from '../../core/raft/message_names.ts';
 export type { LeaseId } from '../../core/store/mvcc/revision.ts';
-export type {
-  EventType,
-  WatchCreateRequest,
-  WatchEvent,
-  WatchFilter,
-} from '../../core/store/watch/messages.ts';
+export type { EventType, WatchEvent, WatchFilter } from '../../core/store/watch/messages.ts';
 export type { EtcdChoice } from '../../scenarios/workloads/etcd_traffic.ts';
 export type {
   KubernetesMix,

@@ -23,7 +23,7 @@ export interface SearchResult {
   /** Whether the verdict's outcome is `passed`. */
   readonly passed: boolean;
   /** The verdict on all runs. */
-  readonly verdict: SearchVerdict;
+  readonly verdict: OverallVerdict;
   /** The runs that it set out to make. */
   readonly plan: SearchPlan;
   /** The runs that it made, in order. Only the last one can have failed. */
@@ -33,7 +33,7 @@ export interface SearchResult {
 }
 
 /** The verdict of a search. */
-export interface SearchVerdict {
+export interface OverallVerdict {
   /** `usage` and `internal` mean that a run threw, because of invalid input or of another error. */
   readonly outcome: 'passed' | 'failed' | 'inconclusive' | 'usage' | 'internal';
   /** The reasons why it has not passed, such as a missed goal. The first one has caused the outcome. */
@@ -57,7 +57,7 @@ export interface SeedResult {
   /** The seed, such as `7` or `1f7`. */
   readonly seed: string;
   /** The run's own outcome. */
-  readonly outcome: SearchVerdict['outcome'];
+  readonly outcome: OverallVerdict['outcome'];
   /** The hash of its events, or null if it threw or is not deterministic. */
   readonly digest: string | null;
   /** The `sometimes` goals that it reached. */

@@ -6,7 +6,6 @@ import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { callsOf } from '../../../sim/trace/queries/listings.ts';
 import { isWrite, keysIn } from '../../../viz/model/operations.ts';
-import { project } from '../../sim/runtimes/node/project.ts';
 
 const slow = { tags: 'slow' };
 const calm = { clients: 1, durationMs: 500, *nemesis() {} };
@@ -42,13 +41,7 @@ it("gives the viewer the keys of a workload's txn, and whether it writes", slow,
 });
 
 it("gives the viewer the keys of a program's calls, and whether they write", slow, () => {
-  const source = `import { Etcd3 } from 'etcd3';
-    const etcd = new Etcd3({ hosts: 'etcd:2379' });
-    await etcd.getAll().prefix('/p/').exec();
-    await etcd.if('/p/b', 'Version', '==', 0).then(etcd.put('/p/b').value('é')).commit();
-    await etcd.watch().prefix('/p/').create();
-    await etcd.put('/p/c').value('1');`;
-  const app = node(`${project({ 'app.mjs': source })}/app.mjs`);
+  const app = node('./testdata/etcd_calls.mjs');
   const scenario = completeScenario({ ...calm, clients: 0, machines: { ...machines, app } }, 'a.ts');
   const { trace, info } = runScenario({ scenario, seed: '1' });
   const requests = callsOf({ trace, info }, { machine: 'app' }).map(({ event }) => trace.text(event, 3));

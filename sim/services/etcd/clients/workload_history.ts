@@ -72,7 +72,10 @@ export type EtcdOutput =
   | Exclude<SuccessResponse, { readonly kind: KeyRequestKind }>;
 
 /** The request of a watch. A field of etcd's API, such as `start_revision`, is present only if it is set. */
-export type WatchInput = { readonly kind: 'watch' } & Omit<WatchCreateRequest, 'watch_id'>;
+export interface WatchInput extends Omit<WatchCreateRequest, 'watch_id'> {
+  /** Always `watch`. */
+  readonly kind: 'watch';
+}
 
 /** The changes that an established watch has delivered so far. */
 export interface WatchOutput {

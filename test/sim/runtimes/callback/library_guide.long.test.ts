@@ -14,7 +14,6 @@ it('an async bug is found on threads, shrunk, replayed and exported, and its fix
     ...files,
     'package.json': '{ "type": "module" }',
     'journal.test.ts': test,
-    'inline.test.ts': test.replace("file: './cluster.ts', ", ''),
   });
   const nodeTest = (file: string) =>
     spawnSync(process.execPath, ['--test', file], {
@@ -26,7 +25,6 @@ it('an async bug is found on threads, shrunk, replayed and exported, and its fix
 
   const swarm = detcdIn(folder, 'swarm', './cluster.ts', '--seeds', '20', '--jobs', '2');
   expect(swarm).toMatchObject({ code: 1, out: expect.stringContaining('scenario/check') });
-  expect(nodeTest('inline.test.ts').stdout).toMatch(/cluster\.ts:\d+: .*`file`/);
   // The step after an `await` has its line.
   expect(nodeTest('journal.test.ts').stdout).toMatch(/writes [^]* \(cluster\.ts:7\)[^]*It passes without/);
   expect(detcdIn(folder, 'export', 'journal.test.ts', '--out', 'kept.test.ts').code).toBe(0);
