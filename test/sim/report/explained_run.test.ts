@@ -9,7 +9,7 @@ import { Replays } from '../../../sim/search/replays.ts';
 import { detcdHere } from '../../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';
 
-it('a passing run of etcd is simulated once, and has the detail of a replay', { tags: 'slow' }, () => {
+it('a passing run of etcd has the detail of a replay, without needing one', { tags: 'slow' }, () => {
   onTestFinished(() => void Reflect.deleteProperty(process, 'simulations'));
   const folder = project({
     'a.mjs': `// The default system is etcd.
@@ -20,7 +20,8 @@ it('a passing run of etcd is simulated once, and has the detail of a replay', { 
   });
   const [path, out] = [join(folder, 'a.mjs'), join(folder, 'out')];
   expect(detcdHere('run', path, '--out', out).code).toBe(0);
-  expect(Reflect.get(process, 'simulations')).toBe(1);
+  // The second simulation checks determinism.
+  expect(Reflect.get(process, 'simulations')).toBe(2);
 
   const [saved, request] = [readRunFile(out), scenarioRequest(path, {})];
   expect(Object.keys(saved.info.detail?.events ?? {}).length).toBeGreaterThan(5);
