@@ -8,7 +8,6 @@ import {
   prefixRange,
   text,
   withNamespace,
-  type WorkloadClient,
 } from '../../../../../scenarios/api.ts';
 import {
   callback,
