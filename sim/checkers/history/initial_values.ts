@@ -130,7 +130,8 @@ export function startOfRegisters(
     const { input, outcome } = operation;
     const output = outcome.status === 'ok' ? outcome.output : undefined;
     if (output?.kind === 'get') accesses.saw(operation, input.key, valueOf(output.value));
-    else if (output?.kind === 'compareAndSwap' && !output.succeeded) accesses.sawRefusedSwap(operation, input.key);
+    else if (output?.kind === 'compareAndSwap' && !output.succeeded)
+      accesses.sawRefusedSwap(operation, input.key);
     else if (input.kind === 'put') accesses.wrote(operation, input.key, valueOf(input.value));
     else if (input.kind === 'compareAndSwap' && 'value' in input.expected) {
       accesses.saw(operation, input.key, valueOf(input.expected.value));
