@@ -57,7 +57,7 @@ describe('the scripts', () => {
     for (const { id, script } of injectedBugs) {
       if (script === null) continue;
       expect(script.scenario.name).toBe(`bug-${id}`);
-      expect(findScenario(script.scenario.name)).toEqual(script.scenario);
+      expect(findScenario(script.scenario.name)).toEqual({ windDownMs: 0, ...script.scenario });
     }
   });
 

@@ -1,6 +1,5 @@
 /** Every workload is checked against the model of the store. Registers decide only if calls are missing. */
 import { expect, it } from 'vitest';
-import type { ByteString } from '../../../../core/base/bytes.ts';
 import { bytes } from '../../../../core/client/keys.ts';
 import { etcd } from '../../../../sim/api/library.ts';
 import { verbatim } from '../../../../sim/base/message.ts';
@@ -61,9 +60,9 @@ it('the history file of a run with binary keys passes', () => {
   const { cluster } = passingRun({
     *workload(client) {
       yield* client.sleep(3000);
-      yield* client.etcd.put('id/\x80' as ByteString, bytes('first'));
-      yield* client.etcd.put('id/\x81' as ByteString, bytes('second'));
-      yield* client.etcd.get('id/\x80' as ByteString);
+      yield* client.etcd.put('id/\udc80', bytes('first'));
+      yield* client.etcd.put('id/\udc81', bytes('second'));
+      yield* client.etcd.get('id/\udc80');
     },
   });
   const text = writeJsonLines(wholeHistoryOf(cluster));
