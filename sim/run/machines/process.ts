@@ -698,7 +698,10 @@ export class ProcessHost {
 
 /** Describes a thrown value of any type as an error. */
 export function asError(thrown: unknown): Pick<Error, 'name' | 'message' | 'stack'> {
-  return thrown instanceof Error ? thrown : { name: typeof thrown, message: dataText(thrown) };
+  // Under Jest, the errors of Node's own modules belong to another realm.
+  return thrown instanceof Error || Error.isError(thrown)
+    ? thrown
+    : { name: typeof thrown, message: dataText(thrown) };
 }
 
 /** The process that has thrown an error. */

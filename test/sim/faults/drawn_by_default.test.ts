@@ -68,7 +68,8 @@ it('has each fault of the registry either in a default run or in the reference',
     ...drawnIn(10, {}, { ...common, machines: { a: idle(), b: idle() }, nemesis: { exempt: ['b'] } }),
     ...drawnIn(20, {}, { ...common, machines: { etcd: etcd(), app: versions({ v1: idle(), v2: idle() }) } }),
     ...drawnIn(30, {}, { ...common, machines: { star }, failover: { star: true } }),
-    // These two need Go and Postgres, whose own tests see them drawn.
+    // These need a client with a lease, Go and Postgres. Their own tests see them drawn.
+    'deafClient',
     'preempt',
     ...replicationFaults(false).flatMap((each) => ('draw' in each ? each.kind : [])),
   ]);

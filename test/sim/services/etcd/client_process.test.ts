@@ -178,6 +178,7 @@ describe('a client', { tags: 'slow' }, () => {
     });
     const statuses = state.history({ kind: 'put' }).map(({ status }) => status);
     expect([violations, statuses.slice(0, 3)]).toEqual([[], ['unknown', 'ok', 'ok']]);
+    expect(info.faultSchedule.map(({ kind }) => kind)).toContain('deafClient');
     expect(replay()).toBe(info.digest);
   });
 
