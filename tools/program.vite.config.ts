@@ -324,7 +324,7 @@ const groups = [
   // `minShareCount` keeps code that only a few commands need out of the shared chunk.
   {
     name: 'simulator',
-    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|host|load|pool|report|testing|watchdog|workloads)\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
+    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|host|load|pool|report|testing|watchdog|workloads)\/|runtimes\/(?:go|node|javascript|callback\/modules)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
     priority: 1,
     minShareCount: 7,
   },

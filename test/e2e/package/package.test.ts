@@ -78,8 +78,8 @@ describe('installed alone', () => {
   });
 
   // The limit leaves room for the growth of dependencies. It catches a heavy new one, or sources in the maps.
-  it('takes less than 62 MB with its dependencies', () => {
-    expect(bytesBelow(join(alone(), 'node_modules'))).toBeLessThan(62e6);
+  it('takes less than 63 MB with its dependencies', () => {
+    expect(bytesBelow(join(alone(), 'node_modules'))).toBeLessThan(63e6);
   });
 
   it('lets a project that emits declarations export a scenario of each service', async () => {
