@@ -296,10 +296,10 @@ const groups = [
     test: /\/(?:core\/base\/duration|sim\/base\/(?:bounded_map|literal|seed)|sim\/trace\/(?:run_info|untrusted_input))\.ts/,
     priority: 1.8,
   },
-  // A thread that scans a history needs only these. In one chunk, the scanner's constants are not imports.
+  // A thread that scans a history needs little else. In one chunk, the scanner's constants are not imports.
   {
     name: 'history_scanner',
-    test: /\/sim\/(?:files\/history_blocks|checkers\/history\/map_scanner)\.ts/,
+    test: /\/sim\/checkers\/history\/map_scanner\.ts/,
     priority: 1.75,
   },
   // A run checks its history too, but reads no file.
