@@ -18,6 +18,7 @@ import {
   galleryTotals,
 } from '../../scenarios/bugs/gallery.ts';
 import { openInBrowser } from '../shared/browser.ts';
+import { bugNamed, bugsNamed } from '../shared/bug_names.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { outputOptions, saveRun, sharedOption } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
@@ -32,7 +33,6 @@ import {
   wrapped,
 } from '../../sim/report/format.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
-import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { execute, historyOption, type SingleRunFlags, writeHistory } from '../commands/run.ts';
@@ -133,11 +133,7 @@ function asJson({ bug, finding }: GalleryEntry): object {
  * caught bug is the goal here.
  */
 function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }): number {
-  const [bug, ...more] = bugsNamed(name);
-  if (bug === undefined || more.length > 0) {
-    const ids = [bug, ...more].flatMap((each) => (each === undefined ? [] : [each.id]));
-    throw new UsageError(`detcd etcd bugs run: ${name} matches several bugs. Name one of ${ids.join(', ')}.`);
-  }
+  const bug = bugNamed(name, 'detcd etcd bugs run');
   const script = scriptOf(bug);
   const seed = String(flags.seed ?? script.seed);
   const json = flags.json === true;
@@ -232,18 +228,6 @@ function formatMiss(bug: InjectedBug, { verdict }: RunInfo): string {
   return wrapped(`The check "${bug.check}" found nothing with this seed; ${instead}`, '  ');
 }
 
-/** Returns the bugs with this name or code. Several can share a code. Throws UsageError if there is none. */
-function bugsNamed(name: string): readonly InjectedBug[] {
-  const found = injectedBugs.filter(({ id, code }) => id === name || code === name);
-  if (found.length > 0) return found;
-  const missing = missingBugs.find(({ code }) => code === name);
-  if (missing !== undefined) throw new UsageError(`${name} cannot be injected: ${missing.why}`);
-  const ids = injectedBugs.map(({ id }) => id);
-  throw new UsageError(
-    `there is no injectable bug "${name}". ${hintFor(name, ids, '`detcd etcd bugs` lists them.')}`,
-  );
-}
-
 /** Throws UsageError if the bug has no script. */
 function scriptOf(bug: InjectedBug): BugScript {
   if (bug.script !== null) return bug.script;
@@ -289,7 +273,9 @@ interface HuntTarget {
 /** Returns the named bugs, or all bugs that have a script if `names` is empty. */
 function targetsNamed(names: readonly string[]): readonly HuntTarget[] {
   if (names.length > 0) {
-    return names.flatMap(bugsNamed).map((bug) => ({ bug, script: scriptOf(bug) }));
+    return names
+      .flatMap((name) => bugsNamed(name, 'detcd etcd bugs hunt'))
+      .map((bug) => ({ bug, script: scriptOf(bug) }));
   }
   return injectedBugs.flatMap((bug) => (bug.script === null ? [] : [{ bug, script: bug.script }]));
 }

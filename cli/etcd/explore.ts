@@ -6,7 +6,8 @@ import {
   type ExploreResult,
 } from '../../sim/services/etcd/explore/raft_search.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { etcdBugNamed, integer, sharedOption } from '../shared/flags.ts';
+import { bugNamed } from '../shared/bug_names.ts';
+import { integer, sharedOption } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatVerdict, formatRow, Budget, plural, styleFor } from '../../sim/report/format.ts';
@@ -53,7 +54,7 @@ function runExhaustive(flags: ExploreFlags): number {
   const { members, depth, states: statesMax, timeouts, proposals, crashes, duplicates } = flags;
   const bounds = { timeouts, proposals, crashes, duplicates };
   // The set of injected bugs is frozen because all explored states share it.
-  const bugs = Object.freeze(new TrackedBugs(flags.bug?.map(etcdBugNamed)));
+  const bugs = Object.freeze(new TrackedBugs(flags.bug?.map((name) => bugNamed(name, '--bug').id)));
   const budget = new Budget(flags.time ?? defaultBudgetMs, 'explore', !json);
   const found = explore({
     members,

@@ -58,7 +58,7 @@ const sharedFlags = {
   at: { value: 'T', meaning: 'a virtual time in the run, such as 12.5s or 800ms', parse: parseTimeNs },
   bug: {
     value: 'IDS',
-    meaning: 'inject these comma-separated bugs of `detcd etcd bugs`',
+    meaning: 'inject these comma-separated bugs of `detcd etcd bugs`, by id or code',
     parse: (ids: string) => ids.split(','),
   },
   from: {

@@ -2,7 +2,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { Option } from 'commander';
-import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
 import { clientsMax, membersMax } from '../../core/limits.ts';
 import { recordPass } from '../../sim/files/passed_runs.ts';
 import { verdictNameOf } from '../../sim/trace/run_info.ts';
@@ -15,7 +14,6 @@ import {
   type WrittenFiles,
 } from '../../sim/files/run_files.ts';
 import { recordScenario } from '../../sim/files/run_records.ts';
-import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { JsonFlags } from './command.ts';
@@ -30,14 +28,6 @@ import { envArguments, envOption } from './env_flag.ts';
 import { integer, parseDurationMs, repeated, sharedOption } from './flag_values.ts';
 
 export * from './flag_values.ts';
-
-/** Returns the name if it is one of etcd's injected bugs. */
-export function etcdBugNamed(name: string): BugId {
-  if (isBugId(name)) return name;
-  throw new UsageError(
-    `--bug: there is no injectable bug "${name}". ${hintFor(name, bugIds, '`detcd etcd bugs` lists them.')}`,
-  );
-}
 
 /** The values of `runOptions`. */
 export interface RunFlags extends JsonFlags {

@@ -26,7 +26,8 @@ import { printError } from '../../core/host/printing.ts';
 import { recordedRequest, recordedScenario } from '../../sim/load/recorded_run.ts';
 import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
-import { etcdBugNamed, runFlagNames, type RunFlags, type TraceFlags } from './flags.ts';
+import { bugNamed } from './bug_names.ts';
+import { runFlagNames, type RunFlags, type TraceFlags } from './flags.ts';
 import { readRun, type SavedRun } from './saved_run.ts';
 import { variablesToRepeat } from '../../sim/load/variables.ts';
 
@@ -46,7 +47,10 @@ export function runChoice(
   ...scenarios: CompleteScenario[]
 ): RunChoice {
   const known = scenarios.flatMap(({ machines }) => Object.values(machines).flatMap(({ bugs = [] }) => bugs));
-  const unknown = bug.find((name) => !known.includes(name));
+  const bugs = bug.map((name) =>
+    etcd !== undefined || known.includes(name) ? name : bugNamed(name, '--bug').id,
+  );
+  const unknown = bugs.find((name) => !known.includes(name));
   if (unknown !== undefined && etcd !== undefined) {
     const ids = knownIssues.map(({ id }) => id);
     throw new UsageError(
@@ -54,15 +58,13 @@ export function runChoice(
     );
   }
   if (unknown !== undefined)
-    throw new UsageError(
-      `--bug: ${etcdBugNamed(unknown)} needs a scenario that has etcd() among its machines.`,
-    );
+    throw new UsageError(`--bug: ${unknown} needs a scenario that has etcd() among its machines.`);
   if (etcd !== undefined) for (const scenario of scenarios) checkRunsOnUpstream(scenario);
   return {
     ...(etcd !== undefined && { etcd }),
     ...(knownFailures && { knownFailures: knownFailures.entries }),
     seed: String(seed),
-    bugs: bug,
+    bugs,
     ...(members !== undefined && { members }),
     ...(clients !== undefined && { clients }),
     ...(duration !== undefined && { durationMs: duration }),

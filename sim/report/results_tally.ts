@@ -2,7 +2,13 @@
 import { messageOf, verbatim } from '../base/message.ts';
 import { faultFamilies } from '../faults/families.ts';
 import { hasHeldOnData } from '../run/verdict/tested_something.ts';
-import { groupFailures, settingsOf, type SwarmResult, tallyGoals } from '../search/swarm.ts';
+import {
+  type FailureGroup,
+  groupFailures,
+  settingsOf,
+  type SwarmResult,
+  tallyGoals,
+} from '../search/swarm.ts';
 import { notesOf, sumNotes } from '../trace/summary/notes.ts';
 import { outcomeOf } from '../trace/summary/outcome.ts';
 import type {
@@ -42,7 +48,7 @@ export function campaignResults(collected: CampaignResults, savedOf?: RunOrigin[
     const rows = metrics.rows.filter(({ scenario }) => variants.length > 0 && scenario === name);
     const ownReasons = reasons.filter(({ scenario, fields }) => (scenario ?? fields['scenario']) === name);
     const status = outcomeOf([...own.map(withOutcome), ...ownReasons]);
-    return { name, status, tally: tallySubject(own, origin, rows) };
+    return { name, status, tally: tallySubject(own, origin, rows, counted.groups) };
   });
   tested.sort((a, b) => variants.indexOf(a.name) - variants.indexOf(b.name));
   const skipped = collected.notApplicable.map(({ scenario, message }): SubjectResults => ({
@@ -75,17 +81,23 @@ function withOutcome({ passed, outcome = 'failed' }: SwarmResult) {
   return { outcome: passed ? 'passed' : outcome } as const;
 }
 
-/** Adds up the runs of one scenario or test. */
+/** Adds up the runs of one scenario or test. `causes` are those of its whole swarm, if it is part of one. */
 export function tallySubject(
   runs: readonly SwarmResult[],
   origin: RunOrigin,
   metrics: readonly MetricRow[] = [],
+  causes?: readonly FailureGroup[],
 ): SubjectTally {
   const indexes = new Map(runs.slice(0, limits.seeds).map((run, at) => [run, at]));
   const list: ListRun = (run) => indexes.get(run) ?? indexes.set(run, indexes.size).size - 1;
-  const groups = groupFailures(runs);
+  const names = new Set(runs.map(({ scenario }) => scenario));
+  const groups = (causes ?? groupFailures(runs))
+    .map((group, cause) => ({ group, cause, own: group.runs.filter(({ scenario }) => names.has(scenario)) }))
+    .filter(({ own }) => own.length > 0);
   const known = knownFindings(runs, list);
-  const findings = groups.slice(0, limits.findings).map((group) => newFinding(group.runs, list));
+  const findings = groups
+    .slice(0, limits.findings)
+    .map(({ group, cause, own }) => ({ ...newFinding(group, own, list), ...(causes && { cause }) }));
   const cells = gridCells(runs);
   const distributions = metrics.map((row) => distributionOf(row, runs, list));
   const notes = sumNotes(runs.map(notesOf));
@@ -127,15 +139,20 @@ function examplesOf(runs: readonly SwarmResult[]): SwarmResult[] {
   return [...new Set([...bySize.slice(0, limits.examples), ...runs.slice(0, 1)])];
 }
 
-function newFinding(runs: readonly SwarmResult[], list: ListRun): RunFinding {
-  const examples = examplesOf(runs);
-  // The terminal names a group after its first run too.
-  const first = runs[0] as SwarmResult;
-  const { failures, outcome = 'failed' } = first;
-  const failure = failures[0] as SwarmResult['failures'][number];
-  const { id, headline } = failure;
-  const messages = [headline ?? [], messageOf(failure)].flat();
-  return { id, messages, outcome, runs: runs.length, examples: examples.map(list), described: list(first) };
+/** Describes a cause, with its `own` runs in one subject. */
+function newFinding(
+  { example, headline, runs: [first] }: FailureGroup,
+  own: readonly SwarmResult[],
+  list: ListRun,
+): RunFinding {
+  return {
+    id: example.id,
+    messages: [headline ?? [], messageOf(example)].flat(),
+    outcome: first.outcome ?? 'failed',
+    runs: own.length,
+    examples: examplesOf(own).map(list),
+    ...(own[0] === first && { described: list(first) }),
+  };
 }
 
 function knownFindings(runs: readonly SwarmResult[], list: ListRun): RunFinding[] {

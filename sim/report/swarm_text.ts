@@ -110,10 +110,15 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
     ...shown.flatMap((group) => {
       const prefix = `  ${grouped(group.runs.length).padStart(width)}x  `;
       const indent = ' '.repeat(prefix.length);
-      const below = [...scenariosOf(group), ...otherMessagesOf(group), ...(verbose ? detailsOf(group) : [])];
+      const below = [
+        ...scenariosOf(group),
+        ...symptomsOf(group),
+        ...otherMessagesOf(group),
+        ...(verbose ? detailsOf(group) : []),
+      ];
       const { pattern, entries = pattern ? [pattern] : [] } = group.example;
       return [
-        ...hanging(prefix, formatStatement(group.example, group.example.headline)),
+        ...hanging(prefix, formatStatement(group.example, group.headline)),
         ...below.flatMap((line) => hanging(indent, line, indent.length + 2)),
         // These are for copying, so they are not wrapped.
         indent + commandFor(group.runs[0], collected),
@@ -131,6 +136,18 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
 /** Names the scenarios that a cause has failed, if there are several. The command names only one. */
 function scenariosOf({ runs }: FailureGroup): string[] {
   return spansScenarios(runs) ? [`in ${abridge(runs.map(({ scenario }) => scenario))}`] : [];
+}
+
+/** Returns the runs' own headlines with their counts, if they differ. */
+function symptomsOf({ runs }: FailureGroup): string[] {
+  const headlines = runs.flatMap(({ failures }) => failures[0]?.headline?.message ?? []);
+  const alike = [...Map.groupBy(headlines, (headline) => headline).values()].sort(
+    (a, b) => b.length - a.length,
+  );
+  if (alike.length < 2) return [];
+  return alike
+    .slice(0, otherMessagesShown)
+    .map((own) => printable(`${grouped(own.length)} of them: ${own[0]}`));
 }
 
 const spansScenarios = (runs: FailureGroup['runs']): boolean =>

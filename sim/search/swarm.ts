@@ -400,6 +400,8 @@ export interface GoalTally {
 export interface FailureGroup {
   /** The failure of the group's first run: the one with the lowest seed, and then with the least work. */
   readonly example: Failure;
+  /** A headline that is true of all runs. Undefined if there is none, so that the example's message leads. */
+  readonly headline: StructuredMessage | undefined;
   readonly runs: readonly [SwarmResult, ...SwarmResult[]];
 }
 
@@ -560,10 +562,19 @@ export function groupFailures(runs: readonly SwarmResult[], { builtIn }: TallyCo
     return [...bySignature.values()].map((failures) => ({ ...run, failures }));
   });
   failed.sort((a, b) => compareSeeds(a.seed, b.seed) || (a.work ?? 0) - (b.work ?? 0));
+  const { scenarios, profiles = [] } = builtIn ?? {};
   const causeOf = (run: SwarmResult): string =>
-    causeKey(run, builtIn?.scenarios.has(run.scenario) === true, builtIn?.profiles ?? []);
+    causeKey(run, scenarios?.has(run.scenario) === true, profiles);
   return [...Map.groupBy(failed, causeOf).values()]
-    .map((own) => ({ example: own[0]?.failures[0] as Failure, runs: own }))
+    .map((own) => {
+      const example = own[0].failures[0] as Failure;
+      const isShared = own.every(
+        ({ failures }) => failures[0]?.headline?.message === example.headline?.message,
+      );
+      // Without a subject and fields, the headline is the property's own.
+      const headline = isShared ? example.headline : headlineOf({ id: example.id, fields: {} }, profiles);
+      return { example, headline, runs: own };
+    })
     .sort(
       (a, b) => b.runs.length - a.runs.length || compareStrings(a.example.signature, b.example.signature),
     );

@@ -9,6 +9,7 @@ import type { FleetResults, Results, SubjectResults } from '../../sim/trace/summ
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { formatCount, t, translated, translatedMessage } from '../model/text.ts';
 import { distributionSection } from './distributions.ts';
+import { mergeFindings } from './findings.ts';
 import { fleetSections, fleetThroughput } from './fleet.ts';
 import type { LoadedResults } from './load_results.ts';
 import type { TalliedSubject } from './open_run.ts';
@@ -107,13 +108,11 @@ function describeAnswer(subjects: readonly TalliedSubject[]): string | undefined
 }
 
 function findingsSection(subjects: readonly TalliedSubject[]): HTMLElement | null {
-  const cards = subjects
-    .flatMap((subject) => subject.tally.findings.map((finding) => ({ ...finding, subject })))
-    // A test with `finds` passes because of its failure.
-    .map((each) => (each.subject.status === 'passed' ? { ...each, outcome: each.subject.status } : each))
-    .toSorted((a, b) => rankOf(a.outcome) - rankOf(b.outcome) || b.runs - a.runs)
-    .map((finding) => findingCard(finding.subject, finding));
-  const omitted = sum(subjects, ({ tally }) => tally.findingCount) - cards.length;
+  const findings = mergeFindings(subjects).sort(
+    (a, b) => rankOf(a.parts[0].outcome) - rankOf(b.parts[0].outcome),
+  );
+  const cards = findings.map(findingCard);
+  const omitted = sum(subjects, ({ tally }) => tally.findingCount - tally.findings.length);
   return section(t`Findings`, omitted === 0 ? '' : t`\`detcd show --json\` has ${omitted} rarer ones.`, [
     ...cards.slice(0, findingsShown),
     folded(t`and ${cards.length - findingsShown} more`, ...cards.slice(findingsShown)),

@@ -1,10 +1,11 @@
 /** The sections about one test, scenario or variant: its findings, fault grid, properties and runs. */
-import type { GridCell, RunFinding, RunIndex } from '../../sim/trace/summary/results.ts';
+import type { GridCell, RunIndex } from '../../sim/trace/summary/results.ts';
 import { injectedBugsOf } from '../../sim/trace/summary/summary.ts';
-import { group } from 'd3';
+import { group, sum } from 'd3';
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
 import { describeService, noteList } from '../panels/verdict_notes.ts';
+import type { MergedFinding } from './findings.ts';
 import { openRun, runAt, runName, type TalliedSubject, wayToOpen } from './open_run.ts';
 import { folded, section, shareOfRuns, statusLabels, table, withArrowKeys } from './parts.ts';
 import { builtInProfiles } from '../../sim/services/profiles.ts';
@@ -33,23 +34,24 @@ export function figuresOf(subject: TalliedSubject): HTMLElement {
 }
 
 /** Returns a finding, with links to its smallest runs. */
-export function findingCard(
-  subject: TalliedSubject,
-  { id, messages, outcome, runs, examples, described }: RunFinding,
-): HTMLElement {
+export function findingCard({ parts, runs }: MergedFinding<TalliedSubject>): HTMLElement {
+  const [{ subject, id, messages, outcome, examples, described }] = parts;
   const [headline, ...details] = messages.map(translatedMessage);
   const [smallest] = examples;
-  const links = examples
-    .filter((index) => wayToOpen(subject, index) !== null)
-    .map((index, at) => {
-      const run = runAt(subject, index);
-      const name = run.saved === undefined ? runName(run) : t`the report of ${runName(run)}`;
-      if (at > 0) return runButton(subject, index, 'chip', name);
+  const links = parts
+    .flatMap((part) => part.examples.map((index) => ({ owner: part.subject, index })))
+    .filter(({ owner, index }) => wayToOpen(owner, index) !== null)
+    .map(({ owner, index }, at) => {
+      const run = runAt(owner, index);
+      const seed = parts.length === 1 ? runName(run) : `${owner.name}, ${runName(run)}`;
+      const name = run.saved === undefined ? seed : t`the report of ${seed}`;
+      if (at > 0) return runButton(owner, index, 'chip', name);
+      const isSmallest = parts.length === 1 && runs > 1 && index === smallest;
       return runButton(
-        subject,
+        owner,
         index,
         'chip leading',
-        runs === 1 || index !== smallest ? t`Open ${name}` : t`Open the smallest run: ${name}`,
+        isSmallest ? t`Open the smallest run: ${name}` : t`Open ${name}`,
       );
     });
   const bugs = examples
@@ -68,9 +70,12 @@ export function findingCard(
       'p',
       { class: 'chips quiet' },
       tag,
-      subject.name,
+      parts.map((part) => part.subject.name).join(', '),
       h('code', {}, id),
-      shareOfRuns(runs, subject.tally.runs),
+      shareOfRuns(
+        runs,
+        sum(parts, (part) => part.subject.tally.runs),
+      ),
       bugs.length === 0 ? null : h('b', {}, t`injected bug: ${bugs.join(', ')}`),
     ),
     h('h3', {}, headline),

@@ -103,8 +103,10 @@ export interface RunFinding {
   readonly runs: number;
   /** The smallest runs, smallest first, and any that were saved. */
   readonly examples: readonly RunIndex[];
-  /** The run that `messages` describe, which the terminal names too (default: the first example). */
+  /** The run that `messages` describe, which the terminal names too. Absent if it is another subject's. */
   readonly described?: RunIndex;
+  /** In a swarm, the position of its cause in the terminal's list. Several subjects can share a cause. */
+  readonly cause?: number;
 }
 
 /** The number of faults of one family that reached one machine. */

@@ -10,6 +10,9 @@ import type { FaultTries } from '../../../sim/trace/activity.ts';
 import type { SwarmResult } from '../../../sim/search/swarm.ts';
 import { parseResults } from '../../../sim/search/swarm_results.ts';
 import { collect } from '../../../sim/report/swarm_report.ts';
+import { formatSwarmReport } from '../../../sim/report/swarm_text.ts';
+import { verbatim } from '../../../sim/base/message.ts';
+import { mergeFindings } from '../../../viz/results/findings.ts';
 import { inChinese } from '../languages.ts';
 import { failure, result, resultsText, session } from './results.ts';
 
@@ -58,6 +61,40 @@ describe('the report of a swarm', () => {
       'npx detcd run leader-isolated --seed 2 --members 5 --clients 4 --duration 20s',
     );
     expect(listed[2]?.options.bugs).toEqual(['local-reads']);
+  });
+
+  describe('with one cause in two scenarios', () => {
+    const failing = (scenario: string, seed: string, headline: string): SwarmResult =>
+      result({
+        scenario,
+        seed,
+        passed: false,
+        checked: ['etcd/no-panic'],
+        failures: [{ ...failure, signature: `${scenario} history`, headline: verbatim(headline) }],
+      });
+    const shown = (...runs: SwarmResult[]) => {
+      const first = { ...session, scenarios: ['a', 'b'], goalRuns: {} };
+      const collected = collect([parseResults('r.jsonl', resultsText(runs, first))]);
+      const subjects = campaignResults(collected).subjects.map((each) => ({
+        ...each,
+        tally: each.tally ?? expect.unreachable(),
+      }));
+      return { text: formatSwarmReport(collected, (plain) => plain), findings: mergeFindings(subjects) };
+    };
+
+    it('has one finding, as the terminal has one cause', () => {
+      const { text, findings } = shown(failing('a', '2', 'Stale.'), failing('b', '1', 'Stale.'));
+      expect(text).toMatch(/1 cause\n {2}2x {2}Stale \(/);
+      expect(findings).toMatchObject([{ runs: 2 }]);
+      expect(findings[0]?.parts.map(({ subject }) => subject.name)).toEqual(['b', 'a']);
+      expect(findings[0]?.parts[0].messages[0]?.message).toBe('Stale.');
+    });
+
+    it('has a headline that is true of both runs', () => {
+      const { text, findings } = shown(failing('a', '1', 'Stale.'), failing('b', '1', 'Backwards.'));
+      expect(findings[0]?.parts[0].messages[0]?.messageId).toBe('headline/not-linearizable');
+      expect(text).toMatch(/2x {2}A response contradicts.*1 of them: Stale\.\s+1 of them: Backwards\./s);
+    });
   });
 
   it('leads a finding with the run that has the fewest faults', () => {
