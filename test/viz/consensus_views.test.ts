@@ -7,7 +7,7 @@ import { callback, type Machine, type Program } from '../../sim/runtimes/callbac
 import { openRecordLog } from '../../sim/runtimes/callback/record_log.ts';
 import type { MachineView } from '../../sim/trace/machine_view.ts';
 import { describeTerm } from '../../viz/model/describe_event.ts';
-import { advancePlayback } from '../../viz/panels/stage.ts';
+import { advancePlayback } from '../../viz/panels/stage_pace.ts';
 import { runWithViews } from '../../viz/worker/requests.ts';
 import { modelOf } from './page_model.ts';
 

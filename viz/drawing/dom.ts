@@ -15,6 +15,8 @@ export function h<Tag extends keyof HTMLElementTagNameMap>(
   for (const [name, value] of Object.entries(attributes)) {
     if (value === undefined || value === false) continue;
     if (typeof value === 'function') element.addEventListener(name.slice(2), value);
+    // A strict content security policy refuses the attribute, but not the property.
+    else if (name === 'style') element.style.cssText = String(value);
     else element.setAttribute(name, value === true ? '' : String(value));
   }
   element.append(...children.filter((child) => child !== null && child !== undefined));
@@ -42,6 +44,17 @@ export function svg(
 
 export function replaceChildren(element: Element, ...children: readonly Child[]): void {
   element.replaceChildren(...children.filter((child) => child !== null && child !== undefined));
+}
+
+/**
+ * Returns a function that converts a point of the viewport to the element's own CSS pixels. The two differ in
+ * scale if the page transforms the element, as slides do.
+ */
+export function localPoints(element: HTMLElement): (x: number, y: number) => { x: number; y: number } {
+  const { left, top, width } = element.getBoundingClientRect();
+  // `offsetWidth` is rounded.
+  const scale = Math.abs(width - element.offsetWidth) < 1 ? 1 : width / element.offsetWidth;
+  return (x, y) => ({ x: (x - left) / scale, y: (y - top) / scale });
 }
 
 /** Makes the browser download `content` as a file. */

@@ -51,7 +51,8 @@ export interface Frame {
   readonly drawn: Set<LegendKey>;
 }
 
-const fontFamily = 'Inter, "SF Pro Text", "Segoe UI", Roboto, "Helvetica Neue", Arial, sans-serif';
+/** The same fonts as in style/base.css. */
+export const fontFamily = 'Inter, "SF Pro Text", "Segoe UI", Roboto, "Helvetica Neue", Arial, sans-serif';
 
 export function font(size: number, weight = 400): string {
   return `${weight} ${size}px ${fontFamily}`;

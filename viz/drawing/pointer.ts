@@ -20,28 +20,33 @@ import { flagAt } from './faults.ts';
 import { lossAt } from './lag.ts';
 import { markedSorts } from './layers.ts';
 import { syncNear } from './disk.ts';
-import { h } from './dom.ts';
+import { h, localPoints } from './dom.ts';
 import { type Frame, windowNsMin } from './frame.ts';
 import { arrowLine } from './messages.ts';
 import { diskY, operationBarHeight, type Row } from './rows.ts';
 import { serviceEventNear } from './service_events.ts';
 import type { Session } from './session.ts';
-import type { Timeline } from './timeline.ts';
+import { axisHeight, type Timeline } from './timeline.ts';
 
 /**
  * Attaches the timeline's pointer controls: the wheel scrolls or zooms, dragging pans and scrolls, hovering
  * shows a tooltip and clicking selects.
  */
 export function attachPointer(timeline: Timeline, session: Session, tooltip: Tooltip): void {
-  const { overlay } = timeline;
   attachZoom(timeline, session);
   attachScrolling(timeline);
+  attachPicking(timeline, session, tooltip);
+}
+
+/** Attaches only hovering and clicking, which leave the wheel and touch to the page. */
+export function attachPicking(timeline: Timeline, session: Session, tooltip: Tooltip): void {
+  const { overlay } = timeline;
   overlay.addEventListener('pointermove', (event) => {
     if (event.buttons !== 0) {
       tooltip.hide();
       return;
     }
-    const { x, y } = local(overlay, event);
+    const { x, y } = local(timeline, event);
     const { frame } = timeline;
     if (frame !== null) session.pointAt(frame.window.startNs + x * frame.nsPerPixel);
     const picked = timeline.frame === null ? null : pick(timeline.frame, x, y);
@@ -62,16 +67,17 @@ export function attachPointer(timeline: Timeline, session: Session, tooltip: Too
     session.hoverOperation(-1);
   });
   overlay.addEventListener('click', (event) => {
-    const { x, y } = local(overlay, event);
+    const { x, y } = local(timeline, event);
     const picked = timeline.frame === null ? null : pick(timeline.frame, x, y);
     session.select(picked?.event ?? -1);
     timeline.stage.focus({ preventScroll: true });
   });
 }
 
-function local(overlay: Element, event: MouseEvent): { readonly x: number; readonly y: number } {
-  const box = overlay.getBoundingClientRect();
-  return { x: event.clientX - box.left, y: event.clientY - box.top };
+/** Returns the pointer's position from the top left corner of the lanes' viewport. */
+export function local({ stage }: Timeline, event: MouseEvent): { readonly x: number; readonly y: number } {
+  const { x, y } = localPoints(stage)(event.clientX, event.clientY);
+  return { x, y: y - axisHeight };
 }
 
 function describeHit(session: Session, picked: HitTarget): string {
@@ -189,7 +195,7 @@ function wheelPixels({ deltaY, deltaMode }: WheelEvent): number {
 }
 
 /** Returns the base-2 logarithm of a zoom's factor. A pinch reports much smaller distances than a wheel. */
-function zoomStep(event: WheelEvent): number {
+export function zoomStep(event: WheelEvent): number {
   const step = -0.002 * wheelPixels(event);
   return event.ctrlKey ? Math.max(-0.5, Math.min(0.5, 10 * step)) : step;
 }
@@ -328,17 +334,21 @@ function pickSpan(frame: Frame, row: Row, atNs: number, laneY: number): HitTarge
   return span === undefined ? null : { kind: 'span', event: span.event, lane: row.lane.id, atNs };
 }
 
-/** The viewer's single tooltip. It stays inside the browser window. */
+/** The timeline's tooltip. It stays inside the browser window, or inside the box that contains it. */
 export class Tooltip {
   readonly element = h('div', { class: 'tooltip', role: 'tooltip', hidden: true });
 
-  show(text: string, when: string, x: number, y: number): void {
+  /** `clientX` and `clientY` are the pointer's position in the viewport. */
+  show(text: string, when: string, clientX: number, clientY: number): void {
     const { element } = this;
     element.replaceChildren(h('span', { class: 'tooltip-time' }, when), h('span', {}, text));
     element.hidden = false;
     const { offsetWidth, offsetHeight } = element;
-    const left = x + 14 + offsetWidth > innerWidth - 8 ? x - offsetWidth - 12 : x + 14;
-    const top = y + 16 + offsetHeight > innerHeight - 8 ? y - offsetHeight - 12 : y + 16;
+    const box = element.closest<HTMLElement>('.run-figure');
+    const { x, y } = box === null ? { x: clientX, y: clientY } : localPoints(box)(clientX, clientY);
+    const [width, height] = box === null ? [innerWidth, innerHeight] : [box.offsetWidth, box.offsetHeight];
+    const left = x + 14 + offsetWidth > width - 8 ? x - offsetWidth - 12 : x + 14;
+    const top = y + 16 + offsetHeight > height - 8 ? y - offsetHeight - 12 : y + 16;
     element.style.left = `${Math.max(8, left)}px`;
     element.style.top = `${Math.max(8, top)}px`;
   }

@@ -7,6 +7,7 @@
  * (`float`) takes the nearest position that is still free, or is left out.
  */
 import { svg } from './dom.ts';
+import { fontFamily } from './frame.ts';
 import { type Palette, rgbOf } from './theme.ts';
 
 export interface Point {
@@ -304,7 +305,7 @@ function matchByPosition(
 const measuredSize = 100;
 const widthsMax = 5000;
 const widths = new Map<string, number>();
-let ruler: { readonly context: CanvasRenderingContext2D | null; readonly family: string } | null = null;
+let ruler: CanvasRenderingContext2D | null = null;
 
 export function textWidth(text: string, size: number, weight = 500): number {
   // The page uses tabular digits, which are all as wide as a zero.
@@ -312,13 +313,9 @@ export function textWidth(text: string, size: number, weight = 500): number {
   const key = `${weight} ${sample}`;
   let width = widths.get(key);
   if (width === undefined) {
-    ruler ??= {
-      context: document.createElement('canvas').getContext('2d'),
-      family: getComputedStyle(document.body).fontFamily,
-    };
-    const { context, family } = ruler;
-    if (context !== null) context.font = `${weight} ${measuredSize}px ${family}`;
-    width = context?.measureText(sample).width ?? 0.7 * measuredSize * sample.length;
+    ruler ??= document.createElement('canvas').getContext('2d');
+    if (ruler !== null) ruler.font = `${weight} ${measuredSize}px ${fontFamily}`;
+    width = ruler?.measureText(sample).width ?? 0.7 * measuredSize * sample.length;
     if (widths.size >= widthsMax) widths.clear();
     widths.set(key, width);
   }

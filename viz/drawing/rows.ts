@@ -4,6 +4,7 @@
  * charts come last. The last three functions return positions within a lane, for several drawing layers.
  */
 import type { Lane } from '../../sim/base/lane.ts';
+import { overlappingFaults } from '../model/flags.ts';
 import { Role } from '../model/members.ts';
 import { type KeyTrack, keyTracks, pack } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -53,7 +54,7 @@ const memberHeight = { min: 40, max: 128 };
  * A machine without Raft roles needs less height: only enough for its log output above its band and its disk
  * activity below.
  */
-const machineHeight = { min: 40, max: 104 };
+const machineHeightMax = 104;
 const callHeight = 20;
 const clientHeight = { min: 16, max: 30 };
 const trackHeight = { min: 20, max: 30 };
@@ -98,24 +99,97 @@ export function layOutRows(
   );
   if (hasFailed && shownCharts.length > 1 && memberShare < roomyMemberHeight)
     return layOutRows(lanes, availableHeight, lower, calls, charts.slice(0, 1), faults, hasFailed);
+  const chartRows = shownCharts.map((chart): SizedLane => [chart, sharesOf(chart) * chartShare]);
+  return stacked([
+    ...worlds.map((lane): SizedLane => [{ lane }, worldHeight]),
+    ...(hasFailed ? [] : chartRows),
+    ...machineRows(members, memberShare, calls),
+    ...sectionOf(clients, clientShare),
+    ...(hasFailed ? chartRows : []),
+  ]);
+}
+
+/** Lays out all lanes of a run, with `shown` below the machines. */
+export function rowsOfRun(model: RunModel, availableHeight: number, shown: LowerLanes): Rows {
+  return layOutRows(
+    model.info.lanes,
+    availableHeight,
+    lowerLanes(model, shown),
+    callLanes(model),
+    chartLanes(model),
+    overlappingFaults(model.flags),
+    model.info.verdict.violations.length > 0,
+  );
+}
+
+/** The least height at which a machine's band fits, and the height that it keeps before other lanes get any. */
+const fittedMemberHeight = { min: 22, wanted: 32 };
+
+/**
+ * Like `rowsOfRun`, but leaves out lanes instead of overflowing. The machines and one line of faults come
+ * first. Then follow, each if it fits whole: a second line of faults, the clients, the machines' calls, a third
+ * line of faults and the first chart. A run without machines always has its clients.
+ */
+export function fittedRows(model: RunModel, availableHeight: number, shown: LowerLanes): Rows {
+  const all = rowsOfRun(model, availableHeight, shown);
+  if (all.height <= availableHeight) return all;
+  const { lanes } = model.info;
+  const [members, worlds] = [machinesInOrder(lanes), lanes.filter(({ kind }) => kind === 'world')];
+  let worldHeight = faultLineHeight + ticksHeight;
+  let free = availableHeight - worlds.length * worldHeight - members.length * fittedMemberHeight.wanted;
+  const take = (height: number, isForced = false): boolean => {
+    const fits = isForced || height <= free;
+    if (fits) free -= height;
+    return fits;
+  };
+  const addFaultLine = (): void => {
+    if (take(worlds.length * faultLineHeight)) worldHeight += faultLineHeight;
+  };
+  addFaultLine();
+  const lower = lowerLanes(model, shown);
+  const clientShare = lowerHeight(lower[0]).min;
+  const hasClients = lower.length > 0 && take(sectionGap + lower.length * clientShare, members.length === 0);
+  const calls = callLanes(model);
+  const hasCalls = take([...calls.values()].flat().length * callHeight);
+  addFaultLine();
+  const charts = chartLanes(model).filter((_, at) => at === 0 && take(chartHeight.min));
+  const memberShare = clamp(fittedMemberHeight.wanted + free / Math.max(1, members.length), {
+    ...memberHeight,
+    min: fittedMemberHeight.min,
+  });
+  return stacked([
+    ...worlds.map((lane): SizedLane => [{ lane }, worldHeight]),
+    ...machineRows(members, memberShare, hasCalls ? calls : new Map()),
+    ...sectionOf(hasClients ? lower : [], clientShare),
+    ...charts.map((chart): SizedLane => [chart, chartHeight.min]),
+  ]);
+}
+
+/** A lane with its height, or a gap. */
+type SizedLane = readonly [lane: LowerLane | null, height: number];
+
+function machineRows(
+  machines: readonly Lane[],
+  height: number,
+  calls: ReadonlyMap<number, readonly LowerLane[]>,
+): SizedLane[] {
+  return machines.flatMap((lane): SizedLane[] => [
+    [{ lane }, lane.kind === 'machine' ? Math.min(height, machineHeightMax) : height],
+    ...(calls.get(lane.id) ?? []).map((track): SizedLane => [track, callHeight]),
+  ]);
+}
+
+function sectionOf(lanes: readonly LowerLane[], height: number): SizedLane[] {
+  return lanes.length === 0 ? [] : [[null, sectionGap], ...lanes.map((lane): SizedLane => [lane, height])];
+}
+
+function stacked(lanes: readonly SizedLane[]): Rows {
   const list: Row[] = [];
   let y = 0;
-  const place = ({ lane, ...drawn }: LowerLane, height: number): void => {
-    list.push({ lane, y, height, center: Math.round(y + height / 2), ...drawn });
+  for (const [lane, height] of lanes) {
+    if (lane !== null) list.push({ ...lane, y, height, center: Math.round(y + height / 2) });
     y += height;
-  };
-  for (const lane of worlds) place({ lane }, worldHeight);
-  const placeCharts = (): void => {
-    for (const chart of shownCharts) place(chart, sharesOf(chart) * chartShare);
-  };
-  if (!hasFailed) placeCharts();
-  for (const lane of members) {
-    place({ lane }, lane.kind === 'machine' ? clamp(memberShare, machineHeight) : memberShare);
-    for (const track of calls.get(lane.id) ?? []) place(track, callHeight);
   }
-  if (clients.length > 0) y += sectionGap;
-  for (const lane of clients) place(lane, clientShare);
-  if (hasFailed) placeCharts();
   return { list, byLane: new Map(list.map((row) => [row.lane.id, row])), height: y };
 }
 

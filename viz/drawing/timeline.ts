@@ -4,7 +4,6 @@ import { isMachine } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { describeGap, describeRole } from '../model/describe_event.ts';
-import { overlappingFaults } from '../model/flags.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
 import { logLane } from '../model/logs.ts';
@@ -17,20 +16,14 @@ import { describeScale } from './charts.ts';
 import { drawFrame, drawInSteps } from './layers.ts';
 import { arrowLine } from './messages.ts';
 import type { Pen } from './pen.ts';
-import {
-  callLanes,
-  chartLanes,
-  layOutRows,
-  lowerLanes,
-  operationBarHeight,
-  type Row,
-  type Rows,
-} from './rows.ts';
+import { layOutRows, operationBarHeight, type Row, type Rows, rowsOfRun } from './rows.ts';
 import type { Session } from './session.ts';
 import { palettes, type Theme } from './theme.ts';
 import { isEtcdMember } from '../model/lanes.ts';
 
-const axisHeight = 30;
+export const axisHeight = 30;
+/** A lower lane has no room for its state below its name. */
+const twoLinesHeight = 34;
 /**
  * The first frame of a run with at least `manyEvents` events is drawn in slices of this many milliseconds, so
  * that the browser stays responsive.
@@ -54,11 +47,14 @@ export class Timeline {
   private readonly gutter = h('div', { class: 'gutter' }, this.moment);
   private readonly axis: Selection<SVGGElement, unknown, null, undefined>;
   private readonly session: Session;
-  private readonly theme: Theme;
+  private readonly theme: Pick<Theme, 'name' | 'onChange'>;
+  private readonly rowsOf: typeof rowsOfRun;
   private painted = false;
   private requested: 'nothing' | 'overlay' | 'all' = 'nothing';
 
-  constructor(session: Session, theme: Theme) {
+  /** `rowsOf` divides the height among the lanes. */
+  constructor(session: Session, theme: Pick<Theme, 'name' | 'onChange'>, rowsOf = rowsOfRun) {
+    this.rowsOf = rowsOf;
     this.session = session;
     this.theme = theme;
     this.rows = layOutRows(session.model.info.lanes, 600);
@@ -147,15 +143,7 @@ export class Timeline {
 
   private layOut(): void {
     const { model, lowerLanes: shown } = this.session;
-    this.rows = layOutRows(
-      model.info.lanes,
-      this.height,
-      lowerLanes(model, shown),
-      callLanes(model),
-      chartLanes(model),
-      overlappingFaults(model.flags),
-      model.info.verdict.violations.length > 0,
-    );
+    this.rows = this.rowsOf(model, this.height, shown);
     this.scrollBy(0);
   }
 
@@ -462,7 +450,8 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
       label.place = place;
       label.element.style.top = `${top + 30}px`;
       label.element.style.height = `${row.height}px`;
-      label.element.style.visibility = hidden ? 'hidden' : 'visible';
+      label.element.style.visibility = hidden ? 'hidden' : '';
+      label.element.classList.toggle('is-low', row.height < twoLinesHeight);
     }
     if (state !== label.shownState) {
       label.shownState = state;

@@ -10,7 +10,7 @@ import { palettes, type Theme } from '../drawing/theme.ts';
 import { Timeline } from '../drawing/timeline.ts';
 import { LiveRun } from '../live/live_run.ts';
 import { t } from '../model/text.ts';
-import { advancePlayback } from '../panels/stage.ts';
+import { advancePlayback } from '../panels/stage_pace.ts';
 import { newsAt } from '../panels/stage_news.ts';
 
 type Tool = 'crash' | 'partition' | 'pause';

@@ -8,7 +8,7 @@
 import { scalePoint, select, type Selection } from 'd3';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import type { Explanation, MessageFate, MessageStep, Step } from '../../sim/trace/explanation.ts';
-import { type Child, h, svg } from '../drawing/dom.ts';
+import { type Child, h, localPoints, svg } from '../drawing/dom.ts';
 import { t } from '../model/text.ts';
 import {
   columnsOf,
@@ -210,10 +210,14 @@ export class SequenceDiagram {
   // --- The SVG layer
 
   private draw(): void {
-    const origin = this.body.getBoundingClientRect();
-    const area = this.heads.getBoundingClientRect();
+    const boxOf = (element: Element): DOMRect => {
+      const [{ left, top, right, bottom }, local] = [element.getBoundingClientRect(), localPoints(this.body)];
+      const [start, end] = [local(left, top), local(right, bottom)];
+      return new DOMRect(start.x, start.y, end.x - start.x, end.y - start.y);
+    };
+    const [origin, area] = [boxOf(this.body), boxOf(this.heads)];
     const { columns, steps } = this.explanation;
-    const left = area.left - origin.left;
+    const { left } = area;
     const scale = scalePoint(columns.keys(), [left, left + area.width]).padding(0.5);
     const xOf = (column: number): number => Math.round(scale(column) ?? left) + 0.5;
     const labels = steps.flatMap((step) => {
@@ -225,8 +229,8 @@ export class SequenceDiagram {
     // The violation's row sticks to the bottom of the screen, but the bands end where it belongs.
     this.body.classList.add('is-measured');
     const placed = labels.map(({ step, label }): PlacedStep => {
-      const { top, bottom } = label.getBoundingClientRect();
-      return { step, top: top - origin.top, bottom: bottom - origin.top };
+      const { top, bottom } = boxOf(label);
+      return { step, top, bottom };
     });
     this.body.classList.remove('is-measured');
     const shapes = [
