@@ -113,6 +113,7 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
         return new ShrinkThreads(threads, request, search);
       },
       attempts,
+      recorded,
       stopsEarly: flags.attempts === undefined,
       isExplained: true,
       onStart(file) {

@@ -31,6 +31,7 @@ import { formatRow, seconds, styleFor } from '../../sim/report/format.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { printError } from '../../core/host/printing.ts';
+import { sortedJson } from '../../sim/base/sorted_json.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
@@ -221,9 +222,9 @@ export function withoutEffect(
   given: readonly ScheduledFault[],
   { faultSchedule }: RunInfo,
 ): readonly ScheduledFault[] {
-  // Sort the fields, so that the order in which the user wrote them does not matter.
+  // A fault on one connection is recorded with the identity of the one that it has hit.
   const keyOf = (each: ScheduledFault): string =>
-    JSON.stringify(Object.entries(each).toSorted(([a], [b]) => (a < b ? -1 : 1)));
+    sortedJson('nth' in each || 'connection' in each ? { atNs: each.atNs, kind: each.kind } : each);
   const done = new Set(faultSchedule.map(keyOf));
   return given.filter((each) => !done.has(keyOf(each)));
 }

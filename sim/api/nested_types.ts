@@ -153,5 +153,6 @@ export type { ViolationMessage, ViolationSubject } from '../trace/subject.ts';
 export type { TracePosition } from '../trace/trace.ts';
 export type { ViolationDetail } from '../trace/violation.ts';
 export type { CrashMode } from '../world/disk/faults.ts';
+export type { ConnectionName } from '../faults/tcp.ts';
 export type { LinkParameters } from '../world/network.ts';
 export type { ClientSettings } from '../../core/client/balancer.ts';

@@ -33,7 +33,7 @@ export const storedFormats = {
   failures: {
     noun: msg('format/failures', 'file of stored failures'),
     oldest: 1,
-    version: 3,
+    version: 4,
     reader: 'readFailures',
   },
   /**
@@ -45,11 +45,11 @@ export const storedFormats = {
     version: 1,
     reader: 'simTest',
   },
-  trace: { noun: msg('format/trace', 'trace'), oldest: 3, version: 6, reader: 'decodeRunFile' },
+  trace: { noun: msg('format/trace', 'trace'), oldest: 3, version: 7, reader: 'decodeRunFile' },
   traceLines: {
     noun: msg('format/trace-lines', 'JSON lines trace'),
     oldest: 1,
-    version: 4,
+    version: 5,
     reader: 'JsonLinesReader',
   },
   history: { noun: msg('format/history', 'history'), oldest: 1, version: 1, reader: 'parseJsonLines' },

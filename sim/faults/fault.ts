@@ -107,6 +107,13 @@ export interface FaultRules<Action, Methods, Context> {
    */
   hasEffect?(world: Context, action: Action): boolean;
   /**
+   * Returns the fault as it is recorded: with the identity of the target that it selects now, in place of a
+   * position, which other faults would shift. Must have no side effects.
+   *
+   * @internal
+   */
+  identify?(world: Context, action: Action): Action;
+  /**
    * Returns the damage that the fault would do to members' copies of the log. detcd draws the fault only if
    * the service's `DiskPolicy` tolerates that damage.
    *

@@ -95,6 +95,15 @@ interface Selection {
   readonly strategies?: readonly string[];
 }
 
+/** One turn of one foreground strategy, in place of the whole default nemesis. The shrinker tries these. */
+export interface SinglePlay {
+  readonly strategy: string;
+  /** The families from which it draws, if it draws a fault. */
+  readonly families: readonly string[];
+  /** Selects the nemesis's random numbers. Those of the world stay the seed's. */
+  readonly draw: number;
+}
+
 /** The scheduler's view of its run. */
 interface SchedulerHost {
   /** The fault schedule so far. */
@@ -107,7 +116,11 @@ export class StrategyScheduler {
   readonly table: Strategy[] = [];
   /** The names of the strategies that have injected a fault, in the order of their first one. */
   readonly used = new Set<string>();
+  /** By index in the fault schedule: the foreground strategy that injected the entry. It has gaps. */
+  readonly authors: (string | undefined)[] = [];
   selection: Selection = {};
+  /** If it is set, no other strategy is selected. */
+  singlePlay: SinglePlay | undefined;
   private readonly host: SchedulerHost;
   /** The length of the fault schedule up to which `used` accounts for it. */
   private accountedFaults = 0;
@@ -127,6 +140,7 @@ export class StrategyScheduler {
 
   /** Whether the scenario's options allow the strategy. */
   isSelected({ name, families = [] }: NamedStrategy): boolean {
+    if (this.singlePlay !== undefined && this.singlePlay.strategy !== name) return false;
     const { faults = families, strategies = [] } = this.selection;
     const isListed = strategies.includes(name) || strategies.every((each) => each.startsWith('!'));
     return isListed && !strategies.includes(`!${name}`) && families.every((each) => faults.includes(each));
@@ -148,6 +162,9 @@ export class StrategyScheduler {
       const step = script.next(result);
       // A strategy that this one plays has already accounted for its own faults.
       if (host.record.length > this.accountedFaults) this.used.add(row.name);
+      if (!('isDrawn' in row))
+        for (let index = this.accountedFaults; index < host.record.length; index++)
+          this.authors[index] = row.name;
       this.accountedFaults = host.record.length;
       if (step.done === true) return;
       result = yield step.value;

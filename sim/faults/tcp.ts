@@ -16,6 +16,7 @@ import * as z from 'zod';
 import { wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { DnsMode } from '../world/dns.ts';
+import { portKeyOf, type SocketAddress } from '../world/ports.ts';
 import type { Segmentation } from '../world/tcp_segment.ts';
 import type { TcpSocket } from '../world/tcp_socket.ts';
 import { fault, faultLabel, type FaultWorld, type NameOf, type VerbHost } from './fault.ts';
@@ -24,25 +25,95 @@ import { fewerEnds } from './network.ts';
 
 // --- Faults of single connections
 
-const connectionFields = { from: endpointList, to: endpointList, nth: wholeNumber(0).optional() };
+/** The identity of a TCP connection between two machines. Faults on other connections do not change it. */
+export interface ConnectionName {
+  /** The side that opened it. */
+  readonly opener: 'from' | 'to';
+  /** The port that accepted it. */
+  readonly port: number;
+  /**
+   * Its number among the open connections from the opener to that port. A new connection takes the lowest
+   * free number, from 0.
+   */
+  readonly slot: number;
+}
+
+const connectionFields = {
+  from: endpointList,
+  to: endpointList,
+  nth: wholeNumber(0).optional(),
+  connection: z
+    .strictObject({ opener: z.enum(['from', 'to']), port: wholeNumber(0), slot: wholeNumber(0) })
+    .optional(),
+};
 
 interface ConnectionChoice {
   readonly from: readonly number[];
   readonly to: readonly number[];
   readonly nth?: number;
+  readonly connection?: ConnectionName;
 }
 
-/** `nth` wraps around, so that the fault still applies when shrinking has removed some connections. */
-function chosenConnections({ tcp }: FaultWorld, { from, to, nth }: ConnectionChoice) {
+/** A position wraps around, so that the fault still applies when there are fewer connections. */
+const atPosition = (sockets: readonly TcpSocket[], nth: number): TcpSocket[] =>
+  sockets.filter((_, i) => i === nth % sockets.length);
+
+const clientOf = ({ isAccepted, local, remote }: TcpSocket): SocketAddress => (isAccepted ? remote : local);
+const serverOf = ({ isAccepted, local, remote }: TcpSocket): SocketAddress => (isAccepted ? local : remote);
+
+function chosenConnections({ tcp }: FaultWorld, choice: ConnectionChoice): TcpSocket[] {
+  const { from, to, nth, connection } = choice;
   const all = tcp.connectionsBetween(from, to);
-  return nth === undefined ? all : all.filter((_, i) => i === nth % all.length);
+  if (connection === undefined) return nth === undefined ? all : atPosition(all, nth);
+  const { opener, port, slot } = connection;
+  // An edit may have changed the port, and an ephemeral one differs between runs.
+  const isTo = (server: SocketAddress): boolean =>
+    server.port === port || !tcp.everBound.has(portKeyOf({ machine: server.machine, port }));
+  const alike = all.filter((each) => choice[opener].includes(clientOf(each).machine) && isTo(serverOf(each)));
+  const named = alike.find((each) => each.slot === slot);
+  // A smaller workload opens fewer connections, of which any may do.
+  return named === undefined ? atPosition(alike, slot) : [named];
 }
 
-function describeConnections({ from, to, nth }: ConnectionChoice, nameOf: NameOf): StructuredMessage {
-  const ends = { from: from.map(nameOf), to: to.map(nameOf) };
-  return nth === undefined
-    ? msg('fault/connections', 'the connections between {from} and {to}', ends)
-    : msg('fault/one-connection', 'a connection between {from} and {to}', ends);
+/** Replaces the choice of one connection, such as the `nth` of an older schedule, with its identity. */
+function identifyConnection<Choice extends ConnectionChoice>(world: FaultWorld, choice: Choice): Choice {
+  const { nth, ...rest } = choice;
+  const [socket] = (nth ?? choice.connection) === undefined ? [] : chosenConnections(world, choice);
+  if (socket === undefined) return choice;
+  const [client, { machine: server, port }] = [clientOf(socket).machine, serverOf(socket)];
+  const opener = choice.from.includes(client) && choice.to.includes(server) ? 'from' : 'to';
+  const [from, to] = opener === 'from' ? [client, server] : [server, client];
+  return {
+    ...(rest as Choice),
+    from: [from],
+    to: [to],
+    connection: { opener, port: Number(port), slot: socket.slot },
+  };
+}
+
+function describeConnections(choice: ConnectionChoice, nameOf: NameOf): StructuredMessage {
+  const { nth, connection } = choice;
+  const [from, to] = [choice.from.map(nameOf), choice.to.map(nameOf)];
+  if (connection === undefined)
+    return nth === undefined
+      ? msg('fault/connections', 'the connections between {from} and {to}', { from, to })
+      : msg('fault/one-connection', 'a connection between {from} and {to}', { from, to });
+  const [client, server] = connection.opener === 'from' ? [from, to] : [to, from];
+  const ends = { client, server, port: String(connection.port) };
+  return connection.slot === 0
+    ? msg('fault/named-connection', "{client}'s connection to {server}:{port}", ends)
+    : msg('fault/numbered-connection', "{client}'s connection {number} to {server}:{port}", {
+        ...ends,
+        number: connection.slot + 1,
+      });
+}
+
+/** Returns the fields for the last argument of a nemesis method. */
+function selectedBy(
+  which: number | ConnectionName | undefined,
+): Pick<ConnectionChoice, 'nth' | 'connection'> {
+  if (which === undefined) return {};
+  return typeof which === 'object' ? { connection: which } : { nth: which };
 }
 
 function dropCounter(world: FaultWorld, choice: ConnectionChoice): () => number {
@@ -67,6 +138,7 @@ function connectionRules({ method, change, describe, label }: ConnectionFault) {
   const describeChoice = (choice: ConnectionChoice, nameOf: NameOf) =>
     describe(describeConnections(choice, nameOf));
   return {
+    identify: identifyConnection,
     hasEffect: (world: FaultWorld, choice: ConnectionChoice) => chosenConnections(world, choice).length > 0,
     apply(world: FaultWorld, choice: ConnectionChoice, cause: number): void {
       for (const socket of chosenConnections(world, choice)) change(socket, world, cause);
@@ -75,8 +147,8 @@ function connectionRules({ method, change, describe, label }: ConnectionFault) {
     flag: ([choice]: readonly [ConnectionChoice, ...ConnectionChoice[]], nameOf: NameOf) =>
       faultLabel(describeChoice(choice, nameOf), label),
     shrink: fewerEnds,
-    line: ({ from, to, nth }: ConnectionChoice, literal: (value: unknown) => string): string =>
-      `${method}(${literal(from)}, ${literal(to)}${nth === undefined ? '' : `, ${nth}`})`,
+    line: ({ from, to, nth, connection }: ConnectionChoice, literal: (value: unknown) => string): string =>
+      `${method}(${[from, to, connection ?? nth].flatMap((each) => (each === undefined ? [] : literal(each))).join(', ')})`,
   };
 }
 
@@ -84,7 +156,7 @@ const tcpReset = fault(
   'tcpReset',
   connectionFields,
 )({
-  does: 'resets the open TCP connections between the machines in `from` and those in `to`: both ends get ECONNRESET, and only a prefix of the data in flight arrives. `nth` selects one connection, counting from 0 for the oldest and wrapping around',
+  does: 'resets the open TCP connections between the machines in `from` and those in `to`: both ends get ECONNRESET, and only a prefix of the data in flight arrives. `nth` selects one connection, counting from 0 for the oldest and wrapping around. A run records that as `connection`: its `opener`, its `port`, and its `slot` among the connections to that port',
   family: 'connection',
   whyNotDrawn: null,
   ...connectionRules({
@@ -93,10 +165,15 @@ const tcpReset = fault(
     describe: (connections) => msg('fault/tcp-reset', 'reset {connections}', { connections }),
     label: msg('fault/tcp-reset-short', 'reset'),
   }),
-  parameters: { resetConnections: ['from', 'to', 'nth'] },
+  parameters: { resetConnections: ['from', 'to', 'which'] },
   nemesisMethods: {
-    resetConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
-      return this.inject({ kind: 'tcpReset', from, to, ...(nth === undefined ? {} : { nth }) });
+    resetConnections(
+      this: VerbHost,
+      from: MachineList,
+      to: MachineList,
+      which?: number | ConnectionName,
+    ): boolean {
+      return this.inject({ kind: 'tcpReset', from, to, ...selectedBy(which) });
     },
   },
 });
@@ -114,10 +191,15 @@ const tcpClose = fault(
     describe: (connections) => msg('fault/tcp-close', 'make a proxy close {connections}', { connections }),
     label: msg('fault/tcp-close-short', 'proxy closes'),
   }),
-  parameters: { closeConnections: ['from', 'to', 'nth'] },
+  parameters: { closeConnections: ['from', 'to', 'which'] },
   nemesisMethods: {
-    closeConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
-      return this.inject({ kind: 'tcpClose', from, to, ...(nth === undefined ? {} : { nth }) });
+    closeConnections(
+      this: VerbHost,
+      from: MachineList,
+      to: MachineList,
+      which?: number | ConnectionName,
+    ): boolean {
+      return this.inject({ kind: 'tcpClose', from, to, ...selectedBy(which) });
     },
   },
 });
@@ -136,10 +218,15 @@ const tcpStall = fault(
     label: msg('fault/tcp-stall-short', 'stall'),
   }),
   hitCounter: dropCounter,
-  parameters: { stallConnections: ['from', 'to', 'nth'] },
+  parameters: { stallConnections: ['from', 'to', 'which'] },
   nemesisMethods: {
-    stallConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
-      return this.inject({ kind: 'tcpStall', from, to, ...(nth === undefined ? {} : { nth }) });
+    stallConnections(
+      this: VerbHost,
+      from: MachineList,
+      to: MachineList,
+      which?: number | ConnectionName,
+    ): boolean {
+      return this.inject({ kind: 'tcpStall', from, to, ...selectedBy(which) });
     },
   },
 });
@@ -159,10 +246,15 @@ const tcpBlackhole = fault(
     label: msg('fault/tcp-blackhole-short', 'blackhole'),
   }),
   hitCounter: dropCounter,
-  parameters: { blackholeConnections: ['from', 'to', 'nth'] },
+  parameters: { blackholeConnections: ['from', 'to', 'which'] },
   nemesisMethods: {
-    blackholeConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
-      return this.inject({ kind: 'tcpBlackhole', from, to, ...(nth === undefined ? {} : { nth }) });
+    blackholeConnections(
+      this: VerbHost,
+      from: MachineList,
+      to: MachineList,
+      which?: number | ConnectionName,
+    ): boolean {
+      return this.inject({ kind: 'tcpBlackhole', from, to, ...selectedBy(which) });
     },
   },
 });
@@ -181,10 +273,15 @@ const tcpForget = fault(
     label: msg('fault/tcp-forget-short', 'NAT forgets'),
   }),
   hitCounter: dropCounter,
-  parameters: { forgetConnections: ['from', 'to', 'nth'] },
+  parameters: { forgetConnections: ['from', 'to', 'which'] },
   nemesisMethods: {
-    forgetConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
-      return this.inject({ kind: 'tcpForget', from, to, ...(nth === undefined ? {} : { nth }) });
+    forgetConnections(
+      this: VerbHost,
+      from: MachineList,
+      to: MachineList,
+      which?: number | ConnectionName,
+    ): boolean {
+      return this.inject({ kind: 'tcpForget', from, to, ...selectedBy(which) });
     },
   },
 });
@@ -291,31 +388,32 @@ const dns = fault('dns', { machines: endpointList, mode: z.enum(['normal', 'slow
 /** The nemesis methods of the faults of TCP and DNS. */
 export interface TcpFaultMethods {
   /**
-   * Resets the open TCP connections between these machines, whichever side opened them. `nth` selects one,
-   * counting from 0 for the oldest and wrapping around. Returns false if there is none.
+   * Resets the open TCP connections between these machines, whichever side opened them. `which` selects one:
+   * by its identity, or by its position, counting from 0 for the oldest and wrapping around. The run records
+   * the identity. Returns false if there is none.
    */
-  resetConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  resetConnections(from: MachineList, to: MachineList, which?: number | ConnectionName): boolean;
   /**
    * Like `resetConnections`, but closes them cleanly, as a proxy does. Both ends read the end of the stream,
    * and data in flight may be lost.
    */
-  closeConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  closeConnections(from: MachineList, to: MachineList, which?: number | ConnectionName): boolean;
   /**
    * Silently drops all segments of the connections that `resetConnections` would select, until `release` or
    * `heal`. New connections work. Returns false if there is none.
    */
-  stallConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  stallConnections(from: MachineList, to: MachineList, which?: number | ConnectionName): boolean;
   /**
    * Makes a NAT or firewall forget the connections that `resetConnections` would select, and silently drop
    * their segments. Nothing ends this fault, not even the recovery phase. New connections work. Returns false
    * if there is none.
    */
-  blackholeConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  blackholeConnections(from: MachineList, to: MachineList, which?: number | ConnectionName): boolean;
   /**
    * Like `blackholeConnections`, but an end gets a reset in response to its next segment. An end that sends
    * nothing never finds out.
    */
-  forgetConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  forgetConnections(from: MachineList, to: MachineList, which?: number | ConnectionName): boolean;
   /** Splits or coalesces these machines' TCP reads, until the mode is set to 'normal'. */
   segmentation(machines: MachineList, mode: Segmentation): void;
   /** Makes these machines' DNS lookups slow, failing or stale, until the mode is set to 'normal'. */

@@ -47,6 +47,11 @@ export type Purpose = keyof typeof unitsFor;
 
 /** The smallest unit, so that a cheap failure gets more runs. */
 const unitMin = 100_000;
+/**
+ * An expensive test removes faults for only this many units. Its baseline, its failing run and the repetition
+ * of that precede the notice, so the wait at most doubles. `detcd shrink` goes on.
+ */
+const runsBeforeNotice = 3;
 /** See `patienceFor`: this many times the work of the failing run, or more if that is cheap. */
 const patience = { runs: 40, workMin: 4 * unitMin };
 /** The unit counts only this many of the run's events, so that an event storm gets fewer runs. */
@@ -74,7 +79,9 @@ export function workOf({ info, trace }: RunFile, costOf = shrinkCosts): number {
 
 /** Returns the work that a failing run may get for one purpose. */
 export function budgetFor(purpose: Purpose, failing: RunFile): number {
-  return unitsFor[purpose] * Math.max(unitMin, countedWorkOf(failing));
+  const unit = Math.max(unitMin, countedWorkOf(failing));
+  if (purpose !== 'removingFaults') return unitsFor[purpose] * unit;
+  return Math.max(unitsFor[purpose] * unitMin, runsBeforeNotice * unit);
 }
 
 /**

@@ -11,6 +11,7 @@
  *   accept a whole run although they would reject a prefix, so they are never called early.
  */
 import { isAnnotation, isSetting, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
+import type { SinglePlay } from '../faults/strategy.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
@@ -37,6 +38,8 @@ export interface RunCase {
   readonly draftRecoveryMs?: number;
   /** The request's seed, or that of its baseline. */
   readonly seed?: string;
+  /** Takes the place of `faultSchedule`, in a candidate of the shrinker. */
+  readonly singlePlay?: SinglePlay;
 }
 
 /**
@@ -66,7 +69,8 @@ export function requestOfCase(base: RunRequest, runCase: RunCase | ScriptedCase)
   // The case's load replaces the base's even if it is empty. `bootMs` is a result of a run, not an input.
   const { load: _baseLoad, faultSchedule: _baseFaults, ...fixed } = base;
   const { load, faultSchedule, bootMs: _bootMs, ...edited } = runCase;
-  return { ...fixed, ...edited, ...(faultSchedule && { faultSchedule }), ...(load.length > 0 && { load }) };
+  const faults = edited.singlePlay === undefined && faultSchedule && { faultSchedule };
+  return { ...fixed, ...edited, ...faults, ...(load.length > 0 && { load }) };
 }
 
 /** Identifies a case, whatever the order of its fields is. */
@@ -92,6 +96,7 @@ export function caseKey(runCase: RunCase): string {
     inputPath,
     draftRecoveryMs,
     seed,
+    runCase.singlePlay,
   ]);
 }
 

@@ -92,6 +92,11 @@ export interface RunInfo {
    */
   readonly strategies?: readonly string[];
   /**
+   * The foreground strategy of each entry of `faultSchedule`, up to the last that has one. In a shrunk run, it
+   * is the strategy that last injected the same fault. Absent for a replay, and if there are none.
+   */
+  readonly faultStrategies?: readonly (string | null)[];
+  /**
    * Descriptions of the faults that a service defines itself, so that tools without that service's code can
    * display them. Each key is a fault's JSON as its event has it, without `trigger`.
    */

@@ -392,6 +392,7 @@ const runInfo = z.object({
   links: z.optional(z.record(name, count)),
   bootMs: z.optional(integer),
   strategies: z.optional(arrayOf(text)),
+  faultStrategies: z.optional(arrayOf(z.nullable(text))),
   stalledLines: z.optional(arrayOf(text)),
   stalledPoints: z.optional(arrayOf(z.object({ seed: count, line: text, point: text }))),
   testStalls: z.optional(

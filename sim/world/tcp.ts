@@ -62,6 +62,8 @@ interface Transit {
 /** The first bytes of a segment arrive at most this long before its last, so a slow link stays slow. */
 const spreadNsMax = 10 * nsPerMs;
 
+const isOpen = ({ isEstablished, path }: TcpSocket): boolean => isEstablished && path.fault !== 'closed';
+
 /** The ports and connections of all machines in one simulation. */
 export class TcpNetwork {
   readonly host: TcpHost;
@@ -90,6 +92,8 @@ export class TcpNetwork {
   private readonly transits = new Set<Transit>();
   private readonly unpowered = new Set<number>();
   private readonly readStreams = new Map<number, RandomStream>();
+  /** By client machine and server address: the ends of the last connection in each slot. */
+  private readonly slots = new Map<string, TcpSocket[][]>();
   private connectionCount = 0;
 
   constructor(host: TcpHost) {
@@ -103,6 +107,20 @@ export class TcpNetwork {
       .toSorted((a, b) => a.lastConnection - b.lastConnection)[0];
     if (binding !== undefined) binding.lastConnection = ++this.connectionCount;
     return binding;
+  }
+
+  /**
+   * Numbers a new connection among the open ones from its machine to the same port. It gets the lowest free
+   * number, as a file descriptor does. So it keeps its number when others end, and usually when it reconnects.
+   */
+  takeSlot(client: TcpSocket, server: TcpSocket): number {
+    const { local, remote } = client;
+    if (local.machine === remote.machine) return 0;
+    const slots = this.slots.getOrInsertComputed(`${local.machine}>${portKeyOf(remote)}`, () => []);
+    const free = slots.findIndex((ends) => !ends.some((end) => this.live.has(end) && isOpen(end)));
+    const slot = free < 0 ? slots.length : free;
+    slots[slot] = [client, server];
+    return slot;
   }
 
   /** Sends each new connection to a port, on any of its machine's addresses, to `target()` if it has one. */
@@ -209,8 +227,7 @@ export class TcpNetwork {
     for (const socket of this.live) {
       const [one, two] = [socket.local.machine, socket.remote.machine];
       const joins = (from.includes(one) && to.includes(two)) || (from.includes(two) && to.includes(one));
-      const isOpen = socket.isEstablished && socket.path.fault !== 'closed';
-      if (joins && one !== two && isOpen) byPath.set(socket.path, socket);
+      if (joins && one !== two && isOpen(socket)) byPath.set(socket.path, socket);
     }
     return [...byPath.values()];
   }

@@ -60,6 +60,7 @@ interface Kernels {
   readonly segmentation: ReadonlyMap<number, Segmentation>;
   readonly disturbedReads: Map<number, number>;
   nextListenerAt(address: SocketAddress): Binding | undefined;
+  takeSlot(client: TcpSocket, server: TcpSocket): number;
   readRandom(machine: number): RandomStream;
   isPowered(machine: number): boolean;
   transmit(
@@ -107,6 +108,11 @@ export class TcpSocket {
   hasPeerEnded = false;
   /** @internal */
   path: TcpPath = { fault: null };
+  /**
+   * See `TcpNetwork.takeSlot`. Both ends have the same.
+   * @internal
+   */
+  slot = 0;
   /**
    * When the next retransmission is due, or 0 if nothing was lost.
    * @internal
@@ -511,6 +517,7 @@ export class TcpSocket {
     peer.path = this.path;
     peer.step = this.step;
     peer.isAccepted = true;
+    this.slot = peer.slot = tcp.takeSlot(this, peer);
     peer.establish(this, request);
     this.establish(peer, event);
     const accept = (): void => {

@@ -103,7 +103,7 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
   strategies.selection = options;
   const plan = planOf(seedNumber);
   const fileFactor = nemesis.internals.isStore() ? 3 : 1;
-  const faults = allowedFaults(nemesis, options).map((each) =>
+  const faults = allowedFaults(nemesis, options, strategies.singlePlay?.families).map((each) =>
     each.testsFiles ? { ...each, weight: fileFactor * (each.weight ?? 1) } : each,
   );
   const disruptor = new Disruptor(nemesis, faults);
@@ -140,11 +140,23 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
   );
   yield* withDeadline(disruptor.triggers.sleep(quietStartMs), () => deadlineNs() - nemesis.nowNs);
   yield* foreground.awaitFirstChoice();
+  if (strategies.singlePlay !== undefined) return yield* playOnce(nemesis, disruptor, foreground);
   for (;;) {
     yield* foreground.play();
     if (lastSteps > 0) return yield* strategies.play(rareMoment, rareMoments.endPhase(lastSteps));
     yield* strategies.play(longOutage, outages.run());
   }
+}
+
+/** A single play starts at a random moment, and waits a while for its strategy to apply. */
+const singlePlay = { delayMsMax: 500, waitMs: 3000 };
+
+/** Plays until a strategy has injected a fault and ended, or gives up. */
+function* playOnce(nemesis: Nemesis, { triggers }: Disruptor, foreground: ForegroundPlayer): Script {
+  yield* triggers.sleep(nemesis.random.between(1, singlePlay.delayMsMax));
+  const untilNs = nemesis.nowNs + singlePlay.waitMs * nsPerMs;
+  while (nemesis.internals.strategies.used.size === 0 && nemesis.nowNs < untilNs)
+    yield* foreground.play(nemesis.nowNs + 1);
 }
 
 /** Whether the options name the only strategies to play, as opposed to none or only some to leave out. */
@@ -199,8 +211,12 @@ function mayDelayClients({ faults = faultFamilies, machines, exempt }: NemesisOp
   return hasDelays && machines === undefined && exempt === undefined;
 }
 
-/** Returns the faults that the options allow, each with its targets. */
-export function allowedFaults(nemesis: Nemesis, options: NemesisOptions): DisruptionRules[] {
+/** Returns the faults that the options allow, each with its targets. `only` narrows their families further. */
+export function allowedFaults(
+  nemesis: Nemesis,
+  options: NemesisOptions,
+  only?: readonly string[],
+): DisruptionRules[] {
   const { faults = faultFamilies } = options;
   const { all, generic, clients } = targetsOf(nemesis, options);
   const allowed = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)].filter(({ family }) =>
@@ -217,7 +233,9 @@ export function allowedFaults(nemesis: Nemesis, options: NemesisOptions): Disrup
     throw new UsageError(
       "`nemesis.faults` has 'service', but no targeted service has faults of its own. A stub's faults are opt-in, as in httpStub({ faults: ['lostResponse'] }).",
     );
-  return allowed.map((each) => ({ ...each, targets: () => targetsFor(each) }));
+  return allowed
+    .filter(({ family }) => only?.includes(family) ?? true)
+    .map((each) => ({ ...each, targets: () => targetsFor(each) }));
 }
 
 /**

@@ -191,7 +191,9 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   createNemesis(groupName: string, stream: string | RandomStream, origin: FaultOrigin = 'drawn'): Nemesis {
     const group = this.groups.get(groupName);
     if (group === undefined) throw new UsageError(`\`machines\` has no service called ${groupName}.`);
-    const random = typeof stream === 'string' ? this.world.random.fork(stream) : stream;
+    const { singlePlay } = this.strategies;
+    const suffix = singlePlay === undefined ? '' : `/${singlePlay.draw}`;
+    const random = typeof stream === 'string' ? this.world.random.fork(stream + suffix) : stream;
     const nemesis = new Nemesis(this, group, random, origin);
     const builtIn = new Set(Object.keys(nemesis));
     for (const { name, hooks } of this.services) {
@@ -390,8 +392,9 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   }
 
   /** A `derived` fault is detcd's own, like a drawn one, but it is not recorded. */
-  private perform(action: AnyAction, origin: FaultOrigin | 'derived'): boolean {
-    const { owner, rules, context } = this.typeOf(action);
+  private perform(given: AnyAction, origin: FaultOrigin | 'derived'): boolean {
+    const { owner, rules, context } = this.typeOf(given);
+    const action = rules.identify?.(context, given) ?? given;
     const isRecorded = origin !== 'derived';
     const isDrawn = origin === 'drawn' || origin === 'derived';
     const applies = (): boolean =>

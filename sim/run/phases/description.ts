@@ -26,6 +26,7 @@ export function describeRun(
     request: { scenario, seed },
   } = run;
   const warnings = warningsOf(world);
+  const { authors } = injector.strategies;
   const unscriptedOperations = [
     ...(run.clients.unscriptedOperations ?? []),
     ...run.workloadPhases.operations,
@@ -46,6 +47,7 @@ export function describeRun(
     ...(run.input && { input: run.input.text }),
     faultSchedule: [...injector.record, ...injector.recoveryFaults],
     ...(injector.strategies.used.size > 0 && { strategies: [...injector.strategies.used] }),
+    ...(authors.length > 0 && { faultStrategies: Array.from(authors, (name) => name ?? null) }),
     ...(injector.descriptions.size > 0 && {
       faultDescriptions: Object.fromEntries(injector.descriptions),
     }),

@@ -101,10 +101,7 @@ function startNemesis(run: RunParts): void {
   // run.
   const delayNs = world.scheduler.processed > 0 ? 1 : 0;
   if (!run.hasSingleFault) {
-    const script =
-      typeof nemesis === 'function'
-        ? startScript(run, nemesis)
-        : playStrategies(injector.createNemesis(primary.name, 'nemesis'), nemesis, true);
+    const script = typeof nemesis === 'function' ? startScript(run, nemesis) : playDefault(run, nemesis);
     world.startNemesis(script, delayNs);
   }
   for (const { name, instance } of run.services) {
@@ -118,6 +115,17 @@ function startNemesis(run: RunParts): void {
   if (dataAccessOf(world).databases.size === 0) return;
   const atWrites = injector.createNemesis(primary.name, 'writes');
   injector.strategies.add([resetAtWriteStrategy(atWrites, targetsOf(atWrites, nemesis).generic)]);
+}
+
+/** The time that the fault phase lasts after a single play. */
+const afterPlayMs = 500;
+
+function* playDefault({ world, injector, primary, request }: RunParts, options: NemesisOptions): Script {
+  const isWholeRun = request.singlePlay === undefined;
+  yield* playStrategies(injector.createNemesis(primary.name, 'nemesis'), options, isWholeRun);
+  if (isWholeRun) return;
+  const endNs = (Math.ceil(world.scheduler.nowNs / nsPerMs) + afterPlayMs) * nsPerMs;
+  world.planFaultsEnd(Math.min(endNs, world.faultsEndNs));
 }
 
 function startScript(run: RunParts, start: (nemesis: Nemesis) => Script): Script {

@@ -115,6 +115,7 @@ export class RunParts {
       ),
     );
     const injector = new FaultInjector(world, request.seed);
+    injector.strategies.singlePlay = request.singlePlay;
     injector.isStore = () => injectsFaults(scenario) && this.baseline?.sites.writesFiles === true;
     injector.baselineCounts = () => (injectsFaults(scenario) ? this.baseline?.sites.counts : undefined);
     injector.servers = () => this.servers;

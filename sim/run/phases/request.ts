@@ -4,6 +4,7 @@ import { hintFor } from '../../base/near_name.ts';
 import { baseSeedOf } from '../../base/seed.ts';
 import type { ScheduledFault } from '../../faults/schedule.ts';
 import type { SingleFault } from '../../faults/strategies/single_faults.ts';
+import type { SinglePlay } from '../../faults/strategy.ts';
 import type { FailureSelector } from '../../trace/failure.ts';
 import type { ServiceGroup } from '../scenario/layout.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
@@ -17,6 +18,11 @@ export interface RunRequest extends RunParameters {
   readonly faultSchedule?: readonly ScheduledFault[];
   /** The fault to inject instead of running the nemesis (default: the one that the seed names, if any). */
   readonly singleFault?: SingleFault | undefined;
+  /**
+   * Narrows the default nemesis to one play, soon after which the fault phase ends (default: none).
+   * @internal
+   */
+  readonly singlePlay?: SinglePlay;
   /** The tests to leave out (default: those that are too expensive for the seed). */
   readonly leftOutTests?: readonly TestName[];
   /** The violation to list first if it occurs (default: the root cause). It does not change the run. */

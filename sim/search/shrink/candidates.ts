@@ -17,13 +17,16 @@
  * those are needed. `replays` simulates cases and caches their outcomes.
  */
 import { assert } from '../../../core/base/assert.ts';
+import { nsPerMs } from '../../../core/limits.ts';
 import { isAnnotation, withoutRecovery } from '../../faults/schedule.ts';
 import type { RunFile } from '../../trace/codec.ts';
-import type { ClientLoad } from '../../trace/run_info.ts';
+import { Kind } from '../../trace/kinds.ts';
+import type { ClientLoad, RunInfo } from '../../trace/run_info.ts';
 import { eventsOfKind } from '../../trace/trace.ts';
 import { type Violation, violationKey } from '../../trace/violation.ts';
 import { verbatimText } from '../../base/message.ts';
 import { budgetFor, patienceFor, workOf } from '../budget.ts';
+import { FaultAuthors } from './fault_authors.ts';
 import { bisect } from './removal.ts';
 import { caseOf, caseKey, type Outcome, type Replay, type Replays, type RunCase } from '../replays.ts';
 import { selectFailure, selectorOf, withFailure } from '../../trace/failure.ts';
@@ -129,6 +132,8 @@ export interface SearchOptions {
   readonly stopsEarly?: boolean;
   /** Whether an explanation follows. The runs that it can reuse are then recorded (default false). */
   readonly isExplained?: boolean;
+  /** The stored run that the request replays. It has the strategies of the faults, which a replay lacks. */
+  readonly recorded?: RunInfo | undefined;
   /** Called with each verified run, which is the smallest so far. */
   readonly onShrunk?: (file: RunFile) => void;
   /** Called after every attempt. */
@@ -215,9 +220,11 @@ export class Search {
   /** The cases that were accepted and not refuted, in order, from the original one. */
   readonly history: RunCase[];
   readonly replays: Replays;
+  readonly authors: FaultAuthors;
+  /** The most candidates to try, or Infinity if only their work is limited. */
+  readonly attempts: number;
   private readonly options: SearchOptions;
   private parallel: ParallelRunner | undefined;
-  private readonly attempts: number;
   private work = 0;
   /** The run that `attemptPlayed` was last given. */
   private played: { readonly key: string; readonly result: CandidateResult } | undefined;
@@ -240,6 +247,7 @@ export class Search {
     this.current = caseOf(file.info);
     this.original = { case: this.current, violation };
     this.options = options;
+    this.authors = new FaultAuthors(options.recorded ?? file.info);
     this.history = [this.current];
     this.verified = { case: this.current, file, work: 0 };
     this.attempts = options.attempts ?? Infinity;
@@ -249,7 +257,7 @@ export class Search {
 
   /** The current run, with the target as its failure. */
   get best(): RunFile {
-    return withFailure(this.file, this.violation);
+    return withFailure(this.authors.addTo(this.file), this.violation);
   }
 
   get isOutOfBudget(): boolean {
@@ -260,8 +268,7 @@ export class Search {
 
   /** Starts to spend one share of the budget, unless the caller has set the number of attempts. */
   spendOn(purpose: Parameters<typeof budgetFor>[0]): void {
-    if (this.options.attempts === undefined)
-      this.workMax = this.work + budgetFor(purpose, this.replays.original);
+    if (this.options.attempts === undefined) this.workMax = this.work + budgetFor(purpose, this.file);
     this.lastGain = undefined;
     if (this.options.stopsEarly === true && purpose === 'simplifying') this.markGain();
   }
@@ -446,9 +453,22 @@ export class Search {
     if (inControl === null) return false;
     // There is nothing to excuse, so the original's control run is not needed.
     if (inControl.length === 0) return true;
+    if (inControl.every((each) => this.hasBeforeFirstFault(each))) return true;
     // If the original's control run did not finish, it excuses no violation.
     const inOriginalControl = this.violationsWithoutFaults(original.case) ?? [];
     return inControl.every((each) => inOriginalControl.some((other) => isSameViolation(each, other)));
+  }
+
+  /** Whether the original reported this violation before its first fault. Until then, it is its own control. */
+  private hasBeforeFirstFault(violation: Violation): boolean {
+    const { info, trace } = this.replays.original;
+    const firstFaultNs = this.replays.known(this.original.case)?.firstFaultNs ?? 0;
+    return info.verdict.violations.some((each) => {
+      const event = each.evidence.at(-1) ?? -1;
+      const isEarly =
+        trace.kinds[event] === Kind.violation && (trace.timesNs[event] as number) < firstFaultNs;
+      return isEarly && isSameViolation(each, violation);
+    });
   }
 
   /** If a case has already run and no fault landed, caches it as its own control run, which saves a run. */
@@ -483,8 +503,15 @@ export class Search {
     // Use the recorded fault schedule, not the candidate's, because it omits faults that had no effect.
     const faultSchedule = withoutRecovery(file.info.faultSchedule);
     // The boot's length depends on the members, the knobs and the faults.
-    const { bootMs } = file.info;
-    this.current = { ...runCase, faultSchedule, ...(bootMs !== undefined && { bootMs }) };
+    const { bootMs, measurement } = file.info;
+    const { singlePlay, ...scheduled } = runCase;
+    this.current = { ...scheduled, faultSchedule, ...(bootMs !== undefined && { bootMs }) };
+    // From here on, a play is its faults and its length.
+    if (singlePlay !== undefined && measurement !== undefined) {
+      const playedMs = Math.ceil(measurement.faultsEndNs / nsPerMs) - (bootMs ?? 0);
+      this.current = { ...this.current, durationMs: Math.min(runCase.durationMs, playedMs) };
+      this.authors.learn(file.info);
+    }
     this.file = file;
     this.violation = violation;
   }

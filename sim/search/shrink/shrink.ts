@@ -1,7 +1,7 @@
 /**
  * Shrinks a failing run in two stages, each with its share of the budget (budget.ts). The first removes whole
- * faults. The second simplifies what is left. Its passes repeat until a whole round makes no progress. They
- * have then converged, unless the budget ran out first.
+ * faults, starting with the nemesis that made them (shrink_nemesis.ts). The second simplifies what is left. Its
+ * passes repeat until a whole round makes no progress. They have then converged, unless the budget ran out.
  *
  *     time            end the fault phase earlier
  *     annotations     remove notes and goals, which have no effect
@@ -47,6 +47,7 @@ import {
   withOperations,
 } from './candidates.ts';
 import { isSuiteRun } from '../../trace/activity.ts';
+import { endsWithAttack, playLastStrategies } from './shrink_nemesis.ts';
 import { shrinkTestStalls } from './shrink_stalls.ts';
 import { type Replay, Replays, type RunCase } from '../replays.ts';
 import {
@@ -152,11 +153,10 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const areFaultsMinimal = isMinimal || confirmFaults(search, request, kept);
   checkDeterminism(search, options);
   const { best, current: after, violation, tried, accepted } = search;
-  const { strategies } = original.info;
   const hasFaults = !after.faultSchedule.every(isAnnotation);
   const violationsWithoutFaults = hasFaults ? search.violationsWithoutFaults(after) : [];
   return {
-    file: strategies === undefined ? best : { ...best, info: { ...best.info, strategies } },
+    file: best,
     violation,
     withoutFaults: violationsWithoutFaults,
     before,
@@ -263,12 +263,16 @@ function removeWholeFaults(search: Search, request: RunRequest, keepsTime: boole
   } else {
     keepWholeOutage(search, request);
     keepFaultAtEvidence(search, request);
-    keepLastFaults(search, request);
+    // An attack's faults seldom hit again at another time, so they are not worth trying as they are.
+    let isPlay = endsWithAttack(search, request) && playLastStrategies(search, request);
+    if (!isPlay) keepLastFaults(search, request);
+    isPlay ||= playLastStrategies(search, request);
     endAtViolation(search);
     removeFaults(search, request, { keepsTime });
-    keepOneFault(search, request);
+    // A play already starts early, on any machine, and its faults belong together.
+    if (!isPlay) keepOneFault(search, request);
     keepFaultAtEvidence(search, request);
-    keepLastFaults(search, request);
+    if (!isPlay) keepLastFaults(search, request);
     keepOnlySettings(search);
   }
   if (removeTargets(search, request)) removeSpareRepairs(search, request, behavesAsCurrent(search));

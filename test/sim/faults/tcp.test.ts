@@ -1,5 +1,5 @@
 /** The TCP and DNS faults, as Node programs see them. */
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { httpStub, type Nemesis } from '../../../sim/api/library.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { Client } from '../../../sim/run/workload/clients.ts';
@@ -35,6 +35,40 @@ const twoConnections = `setTimeout(() => ['a', 'b'].forEach((name, i) => setTime
 it('a reset reaches both ends of one connection', () => {
   const { lines } = withFault(twoConnections, (nemesis) => nemesis.resetConnections('server', 'client', 1));
   expect(lines.toSorted()).toEqual(['b ECONNRESET', 'got a', 'server ECONNRESET']);
+});
+
+describe('the identity of a connection', () => {
+  const reconnecting = `const open = (name) => require('net').connect(7, 'server').resume()
+    .on('error', ({ code }) => (console.log(name, code), setTimeout(open, 50, name)));
+  ['a', 'b'].forEach((name, i) => setTimeout(open, 100 + 100 * i, name))`;
+  const resets = (...choices: Parameters<Nemesis['resetConnections']>[2][]) => {
+    const { lines, info } = simulated(
+      { 'server.js': server, 'client.js': reconnecting },
+      {
+        durationMs: 3000,
+        *nemesis(nemesis) {
+          for (const which of choices) {
+            yield* nemesis.sleep(700);
+            nemesis.resetConnections('server', 'client', which);
+          }
+        },
+      },
+    );
+    return { hit: lines.filter((line) => !line.startsWith('server')), schedule: info.faultSchedule };
+  };
+  const named = (slot: number, port = 7) => ({ opener: 'to', port, slot }) as const;
+
+  it('replaces a position in the recorded schedule, and survives a reconnection', () => {
+    const { hit, schedule } = resets(0, 0, 0);
+    expect(hit).toEqual(['a ECONNRESET', 'b ECONNRESET', 'a ECONNRESET']);
+    expect(schedule).toMatchObject([0, 1, 0].map((slot) => ({ connection: named(slot) })));
+    expect(schedule.filter((each) => 'nth' in each)).toEqual([]);
+  });
+
+  it('selects the same connection without an earlier fault, and after the port has changed', () => {
+    expect(resets(named(1)).hit).toEqual(['b ECONNRESET']);
+    expect(resets(named(1, 8)).schedule).toMatchObject([{ connection: named(1) }]);
+  });
 });
 
 it('a proxy closes one connection without an error', () => {
