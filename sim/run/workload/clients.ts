@@ -28,6 +28,7 @@ import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts'
 import { type ProcessHost, refused } from '../machines/process.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import type { World } from '../world/world.ts';
+import { windDown } from './wind_down.ts';
 import type { Attempt, RouteFacts, WorkloadPhase } from './attempt.ts';
 
 /** The API of a workload script: `const result = yield* client.request(1, { get: 'x' })`. */
@@ -297,19 +298,13 @@ export class ScriptClients implements ClientPool<Client> {
   finish(windDownMs: number, graceMs: number): boolean {
     if (this.workload === null) return false;
     const { states, world } = this;
-    this.isOver = windDownMs > 0;
-    if (this.isOver) for (const { program } of states) program?.windDown();
-    const areFinished = (): boolean => states.every(({ isFinished }) => isFinished);
-    if (this.isOver && !areFinished()) world.run(world.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
-    const hasWoundDown = this.isOver && areFinished();
-    const haveReturned = (): boolean =>
-      [...this.overReaders].every((number) => states[number - 1]?.isFinished);
-    if (graceMs > 0 && !haveReturned()) {
-      this.isOver = true;
-      world.run(world.scheduler.nowNs + graceMs * nsPerMs, haveReturned);
-      // The final reads may share a retry loop with the workload.
-      this.isOver = false;
-    }
+    if (windDownMs > 0) for (const { program } of states) program?.windDown();
+    const scripts = {
+      setOver: (isOver: boolean) => void (this.isOver = isOver),
+      haveFinished: () => states.every(({ isFinished }) => isFinished),
+      haveReadersFinished: () => this.overReaders.values().every((number) => states[number - 1]?.isFinished),
+    };
+    const hasWoundDown = windDown(world, scripts, windDownMs, graceMs);
     this.stoppedNs = world.scheduler.nowNs;
     for (const [i, { program }] of states.entries())
       if (program === null) this.machines[i]?.shutDown();

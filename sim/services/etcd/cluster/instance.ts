@@ -1,9 +1,9 @@
 /** Connects a cluster to the runner: its clients, its recovery phase, its checks and its state. */
 import { toExactText } from '../../../../core/base/bytes.ts';
-import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import type { ClientPool } from '../../../run/workload/clients.ts';
 import type { ServiceContext, ServiceInstance } from '../../../run/scenario/service.ts';
+import { windDown } from '../../../run/workload/wind_down.ts';
 import type { ClusterRestore, RunSummary } from '../../../trace/run_info.ts';
 import type { BaseCluster } from './base_cluster.ts';
 import { changedCallsOf } from '../clients/service_calls.ts';
@@ -127,19 +127,12 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
     },
     finish(windDownMs, graceMs) {
       const { clients, clusterState } = cluster;
-      const areFinished = (): boolean => clients.every(({ finished }) => finished);
-      if (windDownMs > 0) {
-        for (const client of clients) client.over = true;
-        if (!areFinished()) cluster.run(clusterState.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
-      }
-      const hasWoundDown = windDownMs > 0 && areFinished();
-      const haveReturned = (): boolean => clients.every(({ finished, readsOver }) => finished || !readsOver);
-      if (graceMs > 0 && !haveReturned()) {
-        for (const client of clients) client.over = true;
-        cluster.run(clusterState.scheduler.nowNs + graceMs * nsPerMs, haveReturned);
-        // The final reads may share a retry loop with the workload.
-        for (const client of clients) client.over = false;
-      }
+      const scripts = {
+        setOver: (isOver: boolean) => clients.forEach((client) => (client.over = isOver)),
+        haveFinished: () => clients.every(({ finished }) => finished),
+        haveReadersFinished: () => clients.every(({ finished, readsOver }) => finished || !readsOver),
+      };
+      const hasWoundDown = windDown(clusterState.world, scripts, windDownMs, graceMs);
       for (const client of clients) client.stop();
       return hasWoundDown;
     },

@@ -108,7 +108,9 @@ export const bytes = (string: string): ByteString => string as ByteString;
 export const text = (value: string): string => value;
 
 /** Returns the `range_end` for a prefix: the lowest key that is greater than every key with that prefix. */
-export const prefixEnd = (prefix: string): ByteString => prefixRange(prefix).range_end;
+export function prefixEnd(prefix: string): ByteString {
+  return prefixRange(prefix).range_end;
+}
 
 /** Returns the range of all keys that begin with `prefix`. An empty prefix means all keys. */
 export function prefixRange(prefix: string): { readonly key: ByteString; readonly range_end: ByteString } {
