@@ -1,6 +1,7 @@
 /** The lines that say what the runs of a passing test or swarm did. They are not indented. */
 import { grouped } from '../base/format_values.ts';
 import { isRestartSeed, singleFaultOf } from '../base/seed.ts';
+import { faultFamilies } from '../faults/families.ts';
 import { checkId } from '../run/properties/reads.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
 import { type Activity, isSuiteRun, type NearMatch } from '../trace/activity.ts';
@@ -51,6 +52,33 @@ export function faultsLine(results: readonly SwarmResult[]): string {
     'faults',
     total === 0 ? 'none' : `${grouped(total)}: ${abridge(byFamily, familiesShown)}${more}`,
   ).trimStart();
+}
+
+/**
+ * Returns a row such as `not tried  dns, stop on any machine; diskError on db`. It names each family of
+ * faults that never reached a machine, because the pass says nothing about that.
+ */
+export function untriedLines(results: readonly SwarmResult[]): string[] {
+  const runs = activitiesOf(results).filter(({ expectsFaults }) => expectsFaults);
+  const machines = [...new Set(runs.flatMap((run) => run.machines))];
+  const tried = new Map<string, Set<string>>();
+  for (const run of runs)
+    for (const [family, machine] of run.tries)
+      for (const each of machine === null ? run.machines : [machine])
+        tried.getOrInsertComputed(family, () => new Set()).add(each);
+  const missedBy = (family: string): string[] => machines.filter((each) => !tried.get(family)?.has(each));
+  // Few scenarios have a Go program, or a service with faults of its own.
+  const families = faultFamilies.filter(
+    (each) => each !== 'service' && (each !== 'preemption' || tried.has(each)),
+  );
+  const parts = [...Map.groupBy(families, (family) => missedBy(family).join(', '))]
+    .filter(([missed]) => missed !== '')
+    .sort(([a], [b]) => b.length - a.length)
+    .map(([missed, own]) => {
+      const isAll = machines.length > 1 && missed === machines.join(', ');
+      return `${own.join(', ')} on ${isAll ? 'any machine' : missed}`;
+    });
+  return parts.length === 0 ? [] : [formatRow('not tried', parts.join('; ')).trimStart()];
 }
 
 /** Names what the properties read in vain, because a misspelt name passes in the same way. */

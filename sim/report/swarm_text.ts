@@ -30,7 +30,7 @@ import {
 import { formatEntry } from './known_failures.ts';
 import { comparisonLines, formatAnswer, metricLines } from './metric_table.ts';
 import { type CampaignResults, commandFor } from './swarm_report.ts';
-import { emptyReadLines, faultsLine } from './pass_summary.ts';
+import { emptyReadLines, faultsLine, untriedLines } from './pass_summary.ts';
 import { indented } from './summary_text.ts';
 import { abridge, describeReason, kindsOfFailure, noteLines, serviceLines } from './verdict.ts';
 import { builtInProfiles } from '../services/profiles.ts';
@@ -206,6 +206,7 @@ function figureRows({
   const where = outage === undefined || runs === 1 ? '' : ` (${name}seed ${outage.seed})`;
   return indented([
     faultsLine(results),
+    ...untriedLines(results),
     ...(service ? serviceLines(service, where) : []),
     ...emptyReadLines(results),
   ]);

@@ -17,7 +17,7 @@ import { countRuns, onlyShard, resultOf, type SwarmResult } from '../search/swar
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { formatVerdict, formatElapsed, formatRow, plural, slugOf, wrappedRow } from '../report/format.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
-import { describeTried, emptyReadLines, faultsLine } from '../report/pass_summary.ts';
+import { describeTried, emptyReadLines, faultsLine, untriedLines } from '../report/pass_summary.ts';
 import { FailureStore } from './stored_failures.ts';
 import type { Programs } from '../load/program_bundle.ts';
 import { ScriptGuard } from './script_guard.ts';
@@ -494,6 +494,7 @@ class RunningTest {
     const isWhole = seedOfEnvironment() === undefined && count === 1;
     const lines = [
       faultsLine(results),
+      ...untriedLines(results),
       ...notes,
       ...remarks,
       ...(hasBudget(options) && isWhole ? [searchLonger(seedCount)] : []),
