@@ -10,8 +10,12 @@ export function* bootServices(run: RunParts): Script {
     run.awaited = name;
     const machines = run.machines.filter(({ number }) => members.includes(number));
     // A fault schedule may have started one already.
-    for (const machine of machines)
-      if (machine.incarnation === 0) machine.scheduleBoot(world.drawBootDelayNs());
+    for (const machine of machines.filter(({ incarnation }) => incarnation === 0)) {
+      const delayNs = world.drawBootDelayNs();
+      machine.scheduleBoot(delayNs);
+      // A service that starts early lets the nemesis disturb its boot, but gets no operation before that is due.
+      world.workloadHeldUntilNs = Math.max(world.workloadHeldUntilNs, world.scheduler.nowNs + delayNs);
+    }
     // The later services still boot after a failure, so that calls to them are not reported as well.
     if (!readyCheck.hasFailed) yield* readyCheck.awaitBoot(group);
     if (readyCheck.hasFailed) continue;
