@@ -98,6 +98,30 @@ export function findNormalOutcomes(all: readonly Attempt[]): NormalOutcomes | nu
   };
 }
 
+/**
+ * Whether some kind of a run's operations has had no success among its last ones. Only then does a run
+ * without faults need its baseline.
+ */
+export function hasStalledKind(
+  world: World,
+  { ended }: ScriptClients,
+  operationKind: Scenario['operationKind'],
+): boolean {
+  const attempts = ended.filter(({ isScripted }) => isScripted);
+  const hasSucceeded = (attempt: Attempt): boolean => rankOf(attempt) === Rank.succeeded;
+  if (attempts.every(hasSucceeded)) return false;
+  const classify = createKindClassifier(attempts, world);
+  return [...Map.groupBy(attempts, (attempt) => kindOf(attempt, classify, operationKind))].some(
+    ([kind, own]) => kind !== null && !own.slice(-streakMax).some(hasSucceeded),
+  );
+}
+
+/** The part of a baseline that describes its operations. */
+interface NormalService {
+  readonly classify: KindClassifier;
+  readonly outcomes: ReadonlyMap<string, NormalOutcomes | null>;
+}
+
 /** The goals of one run's workload. Create it when the faults are healed. */
 export class OperationGoals {
   readonly goals: readonly KindGoal[];
@@ -107,18 +131,21 @@ export class OperationGoals {
   readonly kindOf: (attempt: Attempt) => string | null;
   /** The operations that have started since the healing and have ended, by client. */
   readonly endedSince = new Map<string, number>();
+  /** Whether the run is compared with a baseline. */
+  readonly hasBaseline: boolean;
   hasWorkloadEnded = false;
 
   constructor(
     world: World,
     recovery: RecoveryGoals,
     clients: ScriptClients,
-    baseline: { classify: KindClassifier; outcomes: ReadonlyMap<string, NormalOutcomes | null> } | undefined,
+    baseline: NormalService | undefined,
     operationKind: Scenario['operationKind'],
   ) {
     this.world = world;
     this.recovery = recovery;
     this.clients = clients;
+    this.hasBaseline = baseline !== undefined;
     const attempts = [...clients.ended, ...clients.pending].filter(({ isScripted }) => isScripted);
     const classify = baseline?.classify ?? createKindClassifier(attempts, world);
     this.kindOf = (attempt) => kindOf(attempt, classify, operationKind);
@@ -127,7 +154,7 @@ export class OperationGoals {
       if (kind === null) continue;
       const normal = baseline?.outcomes.get(kind);
       // Rule 5 reports a kind that is never served without faults.
-      if (normal === null || !(world.hasHadFault || own.some(wasServed))) continue;
+      if (normal === null || !(world.hasHadFault || normal !== undefined || own.some(wasServed))) continue;
       byKind.set(kind, new KindGoal(this, kind, normal ?? servedAtTimes, own));
     }
     this.goals = [...byKind.values()];
@@ -191,8 +218,8 @@ class KindGoal implements LastingGoal {
     this.interval = span / Math.max(1, ended.length - 1);
     this.recurs = earlier.length > new Set(earlier.map(({ client }) => client)).size;
     if (world.hasHadFault) return;
-    this.shortfalls = ended.length - 1 - ended.findLastIndex(wasServed);
-    if (this.shortfalls === 0) this.recoveredNs = last.endNs;
+    this.shortfalls = ended.length - 1 - ended.findLastIndex((each) => rankOf(each) >= normal.usual);
+    if (this.shortfalls === 0) this.recoveredNs = ended.at(-1)?.endNs;
   }
 
   add(attempt: Attempt): void {
@@ -247,17 +274,18 @@ class KindGoal implements LastingGoal {
       seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),
       outcome: outcome?.slice(0, outcomeCharsMax) ?? msg('workload/unanswered', 'no response'),
     };
-    const message = world.hasHadFault
-      ? about('workload:notServed').msg(
-          'workload/not-served',
-          '`{kind}` still failed on {machine} {seconds} s into the recovery phase: {outcome}',
-          fields,
-        )
-      : about('workload:notServed').msg(
-          'workload/stopped',
-          '`{kind}` was served at first, and then kept failing on {machine} without any fault: {outcome}',
-          fields,
-        );
+    const message =
+      world.hasHadFault || all.hasBaseline
+        ? about('workload:notServed').msg(
+            'workload/not-served',
+            '`{kind}` still failed on {machine} {seconds} s into the recovery phase: {outcome}',
+            fields,
+          )
+        : about('workload:notServed').msg(
+            'workload/stopped',
+            '`{kind}` was served at first, and then kept failing on {machine} without any fault: {outcome}',
+            fields,
+          );
     // A line that starts with a space or `}` only continues a stack trace or an object.
     const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
     const details = [

@@ -7,6 +7,7 @@ import { ProcessMachine } from '../machines/process_machine.ts';
 import { readiness } from '../machines/readiness.ts';
 import { sampleTraffic } from '../normal/traffic.ts';
 import type { RunParts } from './parts.ts';
+import { injectsFaults } from './request.ts';
 import { awaitNetwork } from '../recovery/deadline.ts';
 import { noteUncheckedFailover } from './failover_groups.ts';
 import { type MajorityCheck, startMajorityCheck } from './majority.ts';
@@ -170,6 +171,8 @@ function watchRecovery(run: RunParts): ReturnToNormal {
     recoveryMs: Math.min(scenario.recoveryMs ?? neededMs, draftRecoveryMs),
     machines: programMachinesOf(run),
     readyCheck,
+    baselineOfControl: () =>
+      injectsFaults(scenario) && run.baseline?.passed === true ? run.baseline : undefined,
     bootMs,
     clients: workload !== undefined && clients instanceof ScriptClients ? clients : undefined,
     program,

@@ -12,15 +12,16 @@
  * and again after the final reads, whatever the run has started must end, such as a request.
  *
  * A run without faults has nothing to recover from. It only waits for what is broken at its end, to show that
- * the program does not break by itself. Without a baseline, normal means that each kind of operation is
- * served and that each process is ready.
+ * the program does not break by itself. If it is the control of a test with faults, its operations must do as
+ * well as the baseline's too, or it could pass by serving nothing. Without a baseline, normal means that each
+ * kind of operation is served and that each process is ready.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { ReadyCheck } from '../normal/ready_check.ts';
 import type { ProcessMachine } from '../machines/process_machine.ts';
 import type { GoalStatus, LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 import { OpenItemsGoal } from '../normal/open_items.ts';
-import { OperationGoals } from '../normal/operations.ts';
+import { hasStalledKind, OperationGoals } from '../normal/operations.ts';
 import { processGoalsOf } from '../normal/processes.ts';
 import { TrafficGoal } from '../normal/traffic.ts';
 import type { Scenario } from '../scenario/scenario.ts';
@@ -35,6 +36,8 @@ export interface WatchedRun extends Pick<Scenario, 'operationKind'> {
   readonly goals: RecoveryGoals;
   /** Undefined if the run has had no fault, or if its scenario has no baseline. */
   readonly baseline: Baseline | undefined;
+  /** Returns the baseline that has passed, if the scenario has faults although this run has had none. */
+  readonly baselineOfControl: () => Baseline | undefined;
   /** The time for which normal service must last. */
   readonly recoveryMs: number;
   /** The machines whose restarts are left to the runner. */
@@ -58,7 +61,9 @@ export class ReturnToNormal {
     const { world, goals, baseline, clients } = run;
     this.run = run;
     this.lastsMs = baseline === undefined ? 0 : run.recoveryMs;
-    this.operations = clients && new OperationGoals(world, goals, clients, baseline, run.operationKind);
+    const isStalled = !world.hasHadFault && clients && hasStalledKind(world, clients, run.operationKind);
+    const normal = isStalled ? run.baselineOfControl() : baseline;
+    this.operations = clients && new OperationGoals(world, goals, clients, normal, run.operationKind);
     this.traffic = baseline && new TrafficGoal(world, goals, baseline.traffic);
     this.watched = this.hold(this.systemGoals());
   }
