@@ -6,6 +6,7 @@ import { basename } from 'node:path';
 import { inspect } from 'node:util';
 import { describeValue, findProblem, UsageError } from '../base/input.ts';
 import { checkFailoverField } from '../run/phases/failover_groups.ts';
+import { lastProperty } from '../run/properties/property_line.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { discardPromise } from '../run/machines/process.ts';
 import type { CompleteScenario, HistoryModel, RunState, Scenario } from '../run/scenario/scenario.ts';
@@ -168,7 +169,10 @@ function watchProperties({
 }
 
 function watch<Result>(kind: CallKind, call: (state: RunState) => Result): (state: RunState) => Result {
-  return (state) => watched(kind, () => call(state));
+  return (state) => {
+    lastProperty.called = call;
+    return watched(kind, () => call(state));
+  };
 }
 
 function mapValues<Value>(

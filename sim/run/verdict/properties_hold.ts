@@ -18,6 +18,7 @@ import {
 } from '../../trace/violation.ts';
 import { describeReturned, evaluate, type Failure } from '../properties/findings.ts';
 import type { Objectives } from '../properties/objectives.ts';
+import { lastProperty, lineOfLastProperty } from '../properties/property_line.ts';
 import { checkId } from '../properties/reads.ts';
 import type { GoalStatus, RecoveryGoal, RecoveryGoals } from '../recovery/goals.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
@@ -32,10 +33,16 @@ import { notePropertyCall } from './broken_properties.ts';
 function evaluateProperty(world: World, id: string, call: () => unknown): ReturnType<typeof evaluate> {
   const { recorder } = world;
   if (recorder !== null) recorder.reads = [];
+  lastProperty.called = undefined;
   const result = evaluate(call, world);
   notePropertyCall(world, id, result.programmingError);
-  if (result.failures.length > 0) recorder?.failedReads.set(id, [...recorder.reads]);
-  return result;
+  if (result.failures.length === 0) return result;
+  recorder?.failedReads.set(id, [...recorder.reads]);
+  const failures = result.failures.map((failure) => {
+    const location = failure.subject?.kind === 'returnedValue' ? lineOfLastProperty() : undefined;
+    return location === undefined ? failure : { ...failure, location };
+  });
+  return { ...result, failures };
 }
 
 /** Returns the failures of a property's function, including those in the reports that it returns. */
