@@ -27,6 +27,7 @@ export const etcdProfile: ServiceProfile = {
       'A member came back from a restart with a wrong state.',
     ),
     differentHashes: msg('headline/hashes-differ', 'Two members have different hashes of the same revision.'),
+    'etcd:corruptLog': msg('headline/corrupt-log', 'A segment of a member’s write-ahead log is corrupt.'),
     noLeader: msg('headline/no-leader', 'A healthy quorum elected no leader.'),
     stuckFollower: msg('headline/commit-stuck', 'A member stopped catching up with its leader.'),
     skippedEvent: msg('headline/skipped-change', 'A watcher missed an event.'),

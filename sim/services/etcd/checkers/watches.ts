@@ -625,7 +625,15 @@ class WatchReader {
     const created = isPut && changes.create[due] === modRevision;
     const claimed =
       event.is_create ?? (createRevision === undefined || !isPut ? created : createRevision === modRevision);
-    if (claimed !== created || (createRevision !== undefined && createRevision !== changes.create[due])) {
+    if (claimed === created && createRevision !== undefined && createRevision !== changes.create[due])
+      return this.fail('isCreate', modRevision, key, (context) =>
+        msg(
+          'watch/wrong-create-revision',
+          '{watch}: {event} has create_revision {createRevision} instead of {expected}, at {time}',
+          { ...context, event: eventText(event), createRevision, expected: changes.create[due] ?? null },
+        ),
+      );
+    if (claimed !== created) {
       const truth = created
         ? msg('watch/key-was-new', 'the key did not exist before')
         : msg('watch/key-existed', 'the key exists since revision {revision}', {
@@ -665,15 +673,12 @@ class WatchReader {
         ),
       );
     }
-    const right =
+    const isSameChange =
       before >= 0 &&
       shown.key === key &&
       shown.value === changes.value[before] &&
-      (shown.mod_revision === undefined || shown.mod_revision === changes.revision[before]) &&
-      (shown.lease === undefined || shown.lease === changes.lease[before]) &&
-      (shown.version === undefined || shown.version === changes.version[before]) &&
-      (shown.create_revision === undefined || shown.create_revision === changes.create[before]);
-    if (right) return;
+      (shown.mod_revision === undefined || shown.mod_revision === changes.revision[before]);
+    if (isSameChange) return this.previousFields(event, before, changes, shown);
     const truth =
       before < 0 ? msg('watch/no-previous', 'the key did not exist') : this.formatter.changeText(before);
     this.fail('prevKv', modRevision, key, (context) =>
@@ -686,6 +691,31 @@ class WatchReader {
           value: quoted(shown.value),
           revision: shown.mod_revision ?? '?',
           actual: truth,
+        },
+      ),
+    );
+  }
+
+  /** Checks the other fields of a previous pair that has the value and the revision of the change `before`. */
+  private previousFields(event: WatchEvent, before: number, changes: Changes, shown: Pair): void {
+    const fields = [
+      ['lease', changes.lease[before]],
+      ['version', changes.version[before]],
+      ['create_revision', changes.create[before]],
+    ] as const;
+    const wrong = fields.find(([name, value]) => shown[name] !== undefined && shown[name] !== value);
+    if (wrong === undefined) return;
+    const [field, expected] = wrong;
+    this.fail('prevKv', event.kv.mod_revision, event.kv.key, (context) =>
+      msg(
+        'watch/wrong-previous-field',
+        '{watch}: the prev_kv of {event} has {field} {reported} instead of {expected}, at {time}',
+        {
+          ...context,
+          event: eventText(event),
+          field,
+          reported: String(shown[field]),
+          expected: String(expected),
         },
       ),
     );

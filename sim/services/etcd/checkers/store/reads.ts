@@ -176,18 +176,22 @@ export class Reads {
     }
     const lease = this.leases.idOf(store.lease[id] as number);
     if (pair.lease !== undefined && pair.lease !== lease) {
-      return this.fail(
-        id,
-        0,
-        msg('store/key-lease', 'at revision {revision} {key} has {lease}', {
+      const [expected, reported] = [lease, pair.lease].map((each) =>
+        each === noLease
+          ? msg('lease/none', 'no lease')
+          : msg('lease/id', 'lease {lease}', { lease: String(each) }),
+      ) as [StructuredMessage, StructuredMessage];
+      const text = msg(
+        'store/other-lease',
+        'at revision {revision} {key} has {expected}, but the response has {reported}',
+        {
           revision: this.revision,
           key: toText(name),
-          lease:
-            lease === noLease
-              ? msg('lease/none', 'no lease')
-              : msg('lease/id', 'lease {lease}', { lease: String(lease) }),
-        }),
+          expected,
+          reported,
+        },
       );
+      return this.fail(id, 0, text);
     }
     return true;
   }
@@ -203,6 +207,8 @@ export class Reads {
   previous(id: number, pair: Pair | null): boolean {
     const exists = this.store.mod[id] !== 0;
     if (pair === null ? !exists : exists && this.pair(pair, id, false)) return true;
+    // The state shows only the value, so for any other field the message of `pair` stays.
+    if (exists && pair?.value === this.store.value[id]) return this.fail(id, 0, (this.clash as Clash).text);
     const name = this.table.keys[id] as ByteString;
     return this.fail(
       id,
