@@ -85,7 +85,7 @@ export type FileChange = { readonly path: string } & Readonly<
   | { kind: 'write' | 'truncate'; bytes: number }
   | { kind: 'writeText'; data: string }
   | { kind: 'rename'; from: string }
-  | { kind: 'create' | 'remove' | 'sync' }
+  | { kind: 'create' | 'remove' | 'syncStart' | 'sync' | 'lyingSync' }
   | { kind: 'failedSync'; error: string }
   | { kind: 'diskFault'; fault: string }
 >;
@@ -107,12 +107,15 @@ interface LocalActionBase extends ActionBase, Pick<LocalStep, 'text' | 'fields'>
   readonly disruptedBy?: number;
 }
 
-/** An action on one machine or client. A `summary` is the start of the program's own text. */
+/**
+ * An action on one machine or client. A `summary` is the start of the program's own text. A sync has a `start`
+ * if it does not cover a change that came before its completion.
+ */
 export type LocalAction = LocalActionBase &
   Readonly<
     | { kind: 'log'; summary: string }
     | { kind: 'operation'; summary: string; outcome: string }
-    | { kind: 'file'; change: FileChange; isUnsynced?: true; loss?: Loss }
+    | { kind: 'file'; change: FileChange; isUnsynced?: true; loss?: Loss; start?: Moment }
     | { kind: 'process'; change: ProcessChange }
     | { kind: 'service'; label: StructuredMessage }
     | { kind: 'note'; shownAs: LocalStep['kind']; label: StructuredMessage }

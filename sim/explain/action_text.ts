@@ -60,6 +60,10 @@ export function describeFileChange(change: FileChange): StructuredMessage {
       return msg('explain/create', 'creates {file}', { file });
     case 'remove':
       return msg('explain/remove', 'removes {file}', { file });
+    case 'syncStart':
+      return msg('explain/sync-start', 'starts to sync {file}', { file });
+    case 'lyingSync':
+      return msg('explain/lying-sync', 'the sync of {file} reports success, but persists nothing', { file });
     case 'sync':
       return msg('explain/sync', 'has synced {file}', { file });
     case 'failedSync':

@@ -5,7 +5,15 @@ import { type CallSite, lineOf } from '../run/world/location.ts';
 import type { Moment } from '../run/world/recorder.ts';
 import type { CitedStep } from '../trace/experiments.ts';
 import { argument, Kind } from '../trace/kinds.ts';
-import { type Action, byOrder, type Capture, lastEventAt, type Leg, momentOf } from './action.ts';
+import {
+  type Action,
+  byOrder,
+  type Capture,
+  type FileChange,
+  lastEventAt,
+  type Leg,
+  momentOf,
+} from './action.ts';
 import { describeFileChange, labelOf } from './action_text.ts';
 import { changeOf } from './files.ts';
 import type { RunActions } from './run_actions.ts';
@@ -42,7 +50,10 @@ function cite(
 /** Describes a trace event that changes or syncs a file, or returns undefined for any other. */
 export function citeFileEvent(capture: Capture, event: number): PlacedCitation | undefined {
   const { trace, recorder } = capture;
-  const change = changeOf(capture, event);
+  const change: FileChange | undefined =
+    trace.kinds[event] === Kind.syncStart
+      ? { kind: 'syncStart', path: trace.text(event, argument('syncStart', 'file')) }
+      : changeOf(capture, event);
   const moment = momentOf(trace, event);
   // The start of a sync has its line.
   const source = recorder.sources.get(trace.kinds[event] === Kind.syncDone ? moment.cause : event);

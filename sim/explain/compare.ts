@@ -164,7 +164,7 @@ function alignmentKey({ step, action, legs }: PlacedStep): string {
 
 /**
  * The two runs' steps are first paired by what they do. A pair differs if these keys do: they show how a
- * message was delivered and answered, a log line's exact text, or whether a write was synced.
+ * message was delivered and answered, or a log line's exact text.
  */
 function outcomeKey({ step, action, legs = [] }: PlacedStep): string {
   const [request, response] = legs;
@@ -176,8 +176,7 @@ function outcomeKey({ step, action, legs = [] }: PlacedStep): string {
     return `${requestKey},${responseKey}`;
   }
   // Log lines are aligned even across machines, so their lanes can differ too.
-  if (action?.kind === 'log') return `${action.lane} ${action.summary}`;
-  return action?.kind === 'file' && action.isUnsynced ? 'unsynced' : '';
+  return action?.kind === 'log' ? `${action.lane} ${action.summary}` : '';
 }
 
 /** Returns a key that is equal for messages that are delivered in the same way. */

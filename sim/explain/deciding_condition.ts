@@ -4,6 +4,7 @@
  * from its work, so a condition is named only if these controls agree:
  *
  * - The rescued run has the same faults, no further restart, and no less work.
+ * - The run still fails with a placebo at the first forced evaluation (placebo.ts).
  * - It also rescues each of a few other failing runs, which have the fault at other times.
  * - Without faults, the forced program passes and does as much work as before.
  */
@@ -88,6 +89,7 @@ export function findCondition(trials: Trials, search: ConditionSearch): Deciding
     // Most candidates end here, so this trial is a cheap one.
     if (trials.run({}, { probeFromNs: fromNs, forced, isDraft: true }).result !== 'passes') continue;
     if (!rescues(forced, { edits: {}, fromNs, file: trials.failing }) || !isHarmless(forced)) continue;
+    if (!trials.survivesPlacebos(atNs)) continue;
     others ??= findOtherFailures(trials, search);
     if (others.length === 0) return undefined;
     if (others.every((other) => rescues(forced, other)))

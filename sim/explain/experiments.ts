@@ -11,7 +11,6 @@ import { noLivelock } from '../run/normal/traffic.ts';
 import type { Branch } from '../run/world/conditions.ts';
 import type { DecidingCondition, NeededLoss, NeededLosses } from '../trace/experiments.ts';
 import type { Explanation } from '../trace/explanation.ts';
-import type { Capture } from './action.ts';
 import { citeFileEvent } from './cited_steps.ts';
 import { findCondition, profileOf } from './deciding_condition.ts';
 import type { ExperimentResults, Failure } from './failure.ts';
@@ -50,7 +49,7 @@ export function runExperiments(
   const lost = lossesUpTo(run.capture, endNs);
   const neededLosses =
     lost.length === 0 ? undefined : trials.within('narrowingLosses', () => findNeededLosses(trials, lost));
-  const losses = neededLosses && describeLosses(run.capture, lost.length, neededLosses);
+  const losses = neededLosses && describeLosses(failure, lost.length, neededLosses);
 
   // If no single fault is decisive, they all count as one, which has no window.
   const fault = passing?.faultGroup ?? (withoutFaults === 'passes' ? faultGroups[0] : undefined);
@@ -93,22 +92,28 @@ function describeWindow({ opens, closes }: WindowEdges, faultEvent: number): Exp
 }
 
 function describeLosses(
-  capture: Capture,
+  { run: { capture }, accounts }: Failure,
   lostCount: number,
   needed: readonly PlacedLoss[],
 ): NeededLosses | undefined {
   const stepOf = (event: number | undefined) =>
     event === undefined ? undefined : citeFileEvent(capture, event)?.step;
   const describe = (loss: PlacedLoss): NeededLoss => {
-    const history = historyOf(capture, loss);
-    const [change, sync] = [stepOf(history.change), stepOf(history.sync)];
+    const history = historyOf(
+      capture,
+      loss,
+      accounts.steps.flatMap(({ events }) => events),
+    );
+    const [change, syncStart, sync] = [history.change, history.syncStart, history.sync].map(stepOf);
     const machine = capture.world.nameOf(loss.lane);
     return {
       kind: loss.kind,
       machine,
       path: `/${loss.path}`,
       ...(change && { change }),
+      ...(syncStart && { syncStart }),
       ...(sync && { sync }),
+      ...(history.wasLie && { wasLie: true }),
       ...(history.wasSyncing && { wasSyncing: true }),
     };
   };

@@ -4,6 +4,7 @@
  *     1 replay     with a recorder: source lines, headers, bodies and the services' events
  *     up to 3      each without one suspected fault, until one passes
  *     up to 1      without any fault, if none of those passes
+ *     up to 1      with a placebo, if one of those has passed (placebo.ts)
  *     the trials   of the experiments, if the caller asks for them (experiments.ts)
  *
  * A long run gets fewer of the optional replays, and each ends at the violation that decides it. The budget
@@ -41,7 +42,7 @@ import {
 import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
 import { distinctSummaries } from './distinguish.ts';
 import { withDivergence } from './divergence.ts';
-import { type FaultGroup, faultGroupsOf } from '../trace/summary/fault_groups.ts';
+import { type FaultGroup, faultGroupsOf, withHarmfulRepairs } from '../trace/summary/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { lacksProgress, selectLiveness } from './liveness.ts';
@@ -94,12 +95,15 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
   const schedule = withoutRecovery(info.faultSchedule);
   const observed = {
-    ...analyze(recording.capture, violation, faultGroupsOf(file, faultTypes)),
+    ...analyze(recording.capture, violation, faultGroupsOf(withHarmfulRepairs(file, faultTypes), faultTypes)),
     shrunk: options.shrunk,
   };
   const analysis = { ...observed, lateFault: findLateFault(observed, schedule, budget) };
   const passing = findPassing(analysis, schedule, budget);
   const withoutFaults = passing ? undefined : runWithoutFaults(analysis, schedule, budget);
+  const removed = passing?.faultGroup ?? (withoutFaults === 'passes' ? analysis.faultGroups[0] : undefined);
+  const hasViolation = (outcome: Outcome): boolean => findViolation(outcome, violation) !== undefined;
+  const mayBeShift = removed && !hasViolation(budget.placeboAt(request, removed.atNs, hasViolation));
   let tested: Failure = { ...analysis, passing, withoutFaults };
   if (options.hasExperiments === true && limits.replays !== 0) {
     const trials = new Trials(request, file, violation, () => budget.announceReplay());
@@ -123,6 +127,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     ...drawDiagram(failure, selection, code),
     ...(accounts.figures.length > 0 && { figures: accounts.figures }),
     ...(withoutFaults && { withoutFaults }),
+    ...(mayBeShift && { mayBeShift }),
     ...storedExperimentsOf(failure),
   };
   const detail = detailOf(failure.run, selection.endNs, code);
@@ -420,9 +425,13 @@ function compareSteps(
   passingActions: readonly Action[],
 ): Omit<PassingRun, 'withoutFault'> {
   // The passing run has the other faults at the same times, so their steps are copied and merged in by time.
-  const faults = failingSteps.filter(
-    ({ step }) => step.kind === 'fault' && layout.faultGroups[step.fault] !== removed,
-  );
+  const { trace } = run.capture;
+  const faultsNs = new Set(eventsOfKind(trace, 'fault').map((event) => trace.timesNs[event]));
+  const faults = failingSteps.filter(({ step }) => {
+    const fault = step.kind === 'fault' ? layout.faultGroups[step.fault] : undefined;
+    // Its recovery phase may have less to repair.
+    return fault !== undefined && fault !== removed && (!fault.inRecovery || faultsNs.has(fault.atNs));
+  });
   const passingSteps = [...layOutPassing(layout, passingActions), ...faults].sort(
     (a, b) => a.step.atNs - b.step.atNs || byOrder(a, b),
   );

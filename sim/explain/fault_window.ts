@@ -18,6 +18,7 @@ import type { RunFile } from '../trace/codec.ts';
 import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import type { TracePosition } from '../trace/trace.ts';
 import { type PlacedCitation, stepsAt } from './cited_steps.ts';
+import { givePlacebo } from './placebo.ts';
 import { captureOf } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import type { Trial, Trials } from './trials.ts';
@@ -60,8 +61,8 @@ const growth = 1.5;
 /** The edges of a wider window say little. */
 const stopsMax = 100;
 /**
- * The controls repeat each edge in a full run, and delay the restart by this much. Edges that move then are
- * due to chance.
+ * The controls repeat each edge in a full run with a placebo, and delay the restart by this much. Edges that
+ * move then are due to chance.
  */
 const restartDelayNs = 3 * nsPerMs;
 
@@ -81,8 +82,10 @@ export function findWindow(trials: Trials, search: WindowSearch): WindowEdges | 
   const { slots } = survey({ probeFromNs });
   const ofKind = (all: readonly ScheduledFault[]) => all.filter(({ kind }) => kind === fault.kind).length;
   const resultAt = (index: number, isControl = false): Trial['result'] => {
-    const faultSchedule = withFaultAt(schedule, fault, slots[index] as Slot, isControl ? restartDelayNs : 0);
-    const { result, outcome } = trials.run({ faultSchedule }, { probeFromNs, isDraft: !isControl });
+    const slot = slots[index] as Slot;
+    const faultSchedule = withFaultAt(schedule, fault, slot, isControl ? restartDelayNs : 0);
+    const options = isControl ? { onOpen: (run: Run) => givePlacebo(run, slot.atNs) } : { isDraft: true };
+    const { result, outcome } = trials.run({ faultSchedule }, { probeFromNs, ...options });
     // A fault that was skipped, because it had nothing to act on, shows no edge.
     return result === 'passes' && ofKind(outcome.faultSchedule) < ofKind(schedule) ? 'unclear' : result;
   };

@@ -9,7 +9,15 @@ import type { LaneId } from '../base/lane.ts';
 import { argument, diskErrorNames, Kind } from '../trace/kinds.ts';
 import { isSensitiveFile } from '../trace/redaction/sensitive_names.ts';
 import type { CrashOutcome, Loss } from '../world/disk/power_loss.ts';
-import { abridge, actionAt, type Capture, type FileChange, isText, type LocalAction } from './action.ts';
+import {
+  abridge,
+  actionAt,
+  type Capture,
+  type FileChange,
+  isText,
+  type LocalAction,
+  momentOf,
+} from './action.ts';
 
 const dataLabelMax = 36;
 
@@ -49,7 +57,8 @@ export function changeOf(capture: Capture, event: number): FileChange | undefine
       return { kind: 'remove', path: trace.text(event, argument('remove', 'file')) };
     case Kind.diskFault: {
       const fault = trace.text(event, argument('diskFault', 'text'));
-      return { kind: 'diskFault', fault, path: trace.text(event, argument('diskFault', 'file')) };
+      const path = trace.text(event, argument('diskFault', 'file'));
+      return fault === 'lying sync' ? { kind: 'lyingSync', path } : { kind: 'diskFault', fault, path };
     }
     case Kind.syncDone: {
       const path = trace.text(event, argument('syncDone', 'file'));
@@ -75,6 +84,7 @@ function writeOf({ trace, recorder }: Capture, event: number): FileChange | unde
   return data === '' ? { kind: 'write', path, bytes } : { kind: 'writeText', data, path };
 }
 
+const isDiskFault = ({ kind }: FileChange): boolean => kind === 'diskFault' || kind === 'lyingSync';
 const changesName = ({ kind }: FileChange): boolean => ['create', 'rename', 'remove'].includes(kind);
 
 class DiskActions {
@@ -95,8 +105,8 @@ class DiskActions {
     const change = changeOf(this.capture, event);
     if (change === undefined) return;
     // SQLite rebuilds its WAL index after a crash, so only an injected fault in it is worth showing.
-    if (isWalIndex(change.path) && change.kind !== 'diskFault') return;
-    const isDisrupted = change.kind === 'diskFault' || change.kind === 'failedSync';
+    if (isWalIndex(change.path) && !isDiskFault(change)) return;
+    const isDisrupted = isDiskFault(change) || change.kind === 'failedSync';
     const action: FileAction = { ...actionAt(this.capture, event), kind: 'file', change, isDisrupted };
     if (change.kind === 'sync' || change.kind === 'failedSync') this.onSync(action);
     else this.onChange(action);
@@ -109,7 +119,7 @@ class DiskActions {
     if (change.kind !== 'create') this.actions.set(action.order, action);
     if (change.kind === 'rename')
       for (const each of this.unsynced) if (each.syncPath === change.from) each.syncPath = change.path;
-    if (change.kind !== 'diskFault')
+    if (!isDiskFault(change))
       this.unsynced.push({ action, syncPath: changesName(change) ? parentOf(change.path) : change.path });
   }
 
@@ -117,7 +127,15 @@ class DiskActions {
   private onSync(sync: FileAction): void {
     // A completion's `cause` is the start of its sync, which has the program's line and its reason to sync.
     const start = actionAt(this.capture, sync.cause);
-    this.actions.set(sync.order, { ...sync, cause: start.cause, source: start.source });
+    const isOverlapped = this.unsynced.some(
+      ({ action, syncPath }) => syncPath === sync.change.path && action.order > start.order,
+    );
+    this.actions.set(sync.order, {
+      ...sync,
+      cause: start.cause,
+      source: start.source,
+      ...(isOverlapped && { start: momentOf(this.capture.trace, start.order) }),
+    });
     if (sync.change.kind === 'failedSync') return;
     this.unsynced = this.unsynced.filter(({ action, syncPath }) => {
       const isCoveredBySync = syncPath === sync.change.path && action.order <= start.order;

@@ -28,7 +28,7 @@ import {
   withoutNumbers,
 } from './action.ts';
 import { discardingCloses, successorOf, unreplacedConnections } from './closes.ts';
-import { findRetry, lostWork } from './disruptions.ts';
+import { findRetry, lostWork, missedBeforeBoot } from './disruptions.ts';
 import type { Failure } from './failure.ts';
 import { isWarning } from './first_error.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
@@ -114,6 +114,7 @@ export function selectLiveness(failure: Failure): Selection {
     ...(progress === undefined ? read : [progress]),
     ...failed.slice(0, 1),
     ...lostWork(failure, actions),
+    ...(failure.passing || progress ? [] : missedBeforeBoot(actions).slice(0, 1)),
     ...needed.slice(0, 1).flatMap((fault) => successorOf(run, fault, endNs)),
     ...interrupted.slice(0, 1).flat(),
     ...waits.slice(0, waitRowsMin),

@@ -6,6 +6,7 @@
 import { parentOf } from '../../core/ports.ts';
 import type { LaneId } from '../base/lane.ts';
 import type { Run } from '../run/run.ts';
+import type { NeededLoss } from '../trace/experiments.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import type { Loss } from '../world/disk/power_loss.ts';
 import type { Capture } from './action.ts';
@@ -41,7 +42,8 @@ export function lossesUpTo({ recorder, trace }: Capture, endNs: number): PlacedL
 
 /**
  * Returns those of the `losses` that the failure needs: it happens with only these, and not if any of them is
- * spared too. Returns none if it needs no loss, and undefined if the trials do not show which.
+ * spared too, although it survives placebos at the first of them. Returns none if it needs no loss, and
+ * undefined if the trials do not show which.
  */
 export function findNeededLosses(trials: Trials, losses: readonly PlacedLoss[]): PlacedLoss[] | undefined {
   const results = new Map<string, Trial['result']>();
@@ -66,7 +68,10 @@ export function findNeededLosses(trials: Trials, losses: readonly PlacedLoss[]):
   narrow(losses);
   const isConfirmed =
     needed.length <= neededMax && needed.every((each) => resultWithOnly(without([each])) === 'passes');
-  return isConfirmed ? needed : undefined;
+  if (!isConfirmed) return undefined;
+  const firstNs = Math.min(...needed.map(({ event }) => trials.failing.trace.timesNs[event] as number));
+  const spared = losses.filter((each) => !needed.includes(each));
+  return trials.survivesPlacebos(firstNs, (run) => spare(run, spared)) ? needed : undefined;
 }
 
 function spare({ machines }: Run, spared: readonly PlacedLoss[]): void {
@@ -80,34 +85,62 @@ function spare({ machines }: Run, spared: readonly PlacedLoss[]): void {
   }
 }
 
+/** The trace events that show why a change was not durable. */
+interface LossHistory extends Pick<NeededLoss, 'wasSyncing' | 'wasLie'> {
+  readonly change?: number | undefined;
+  readonly syncStart?: number | undefined;
+  readonly sync?: number | undefined;
+}
+
 /**
- * Returns the trace events of the last change that a loss has undone, and of the last completed sync of its
- * file or directory. Returns neither if a sync should have covered the change, as on a disk that lies.
+ * Returns the last change that a loss has undone, and the last completed sync of its file or directory. If
+ * that sync was a lie, it returns a lie, preferably one of the `shown` events, and the last change that this
+ * should have covered. Returns nothing if an honest sync should have covered the change.
  */
-export function historyOf(
-  capture: Capture,
-  loss: PlacedLoss,
-): { change?: number; sync?: number; wasSyncing?: true } {
+export function historyOf(capture: Capture, loss: PlacedLoss, shown: readonly number[]): LossHistory {
   const { trace } = capture;
   const isContents = loss.kind === 'contents';
   let syncPath = isContents ? loss.path : parentOf(loss.path);
-  let [change, sync]: (number | undefined)[] = [];
-  let wasSyncing = false;
-  for (let event = loss.event - 1; event >= 0 && (change === undefined || sync === undefined); event--) {
-    const found = trace.lanes[event] === loss.lane ? changeOf(capture, event) : undefined;
+  // Newest first, and back to the start of an honest sync.
+  const [changes, starts, syncs, lies]: [number[], number[], number[], number[]] = [[], [], [], []];
+  // The cause of a sync's completion, and of its lie, is its start.
+  const startOf = (event: number): number => trace.causes[event] as number;
+  const isHonest = (sync: number): boolean => !lies.some((lie) => startOf(lie) === startOf(sync));
+  for (let event = loss.event - 1; event >= 0; event--) {
+    if (trace.lanes[event] !== loss.lane) continue;
     // The data that survived an earlier power loss is durable.
-    if (trace.lanes[event] === loss.lane && trace.kinds[event] === Kind.crash && change === undefined) break;
-    if (change === undefined && trace.lanes[event] === loss.lane && trace.kinds[event] === Kind.syncStart)
-      wasSyncing ||= trace.text(event, argument('syncStart', 'file')) === syncPath;
-    if (found?.kind === 'sync' && found.path === syncPath) sync ??= event;
+    if (trace.kinds[event] === Kind.crash && changes.length === 0) break;
+    if (
+      trace.kinds[event] === Kind.syncStart &&
+      trace.text(event, argument('syncStart', 'file')) === syncPath
+    ) {
+      starts.push(event);
+      if (changes.length > 0 && syncs.some((sync) => startOf(sync) === event && isHonest(sync))) break;
+    }
+    const found = changeOf(capture, event);
+    if (found?.path === syncPath && found.kind === 'sync') syncs.push(event);
+    if (found?.path === syncPath && found.kind === 'lyingSync') lies.push(event);
     if (found?.path !== (isContents ? syncPath : loss.path)) continue;
     const changesContents = ['write', 'writeText', 'truncate'].includes(found.kind);
-    if (isContents ? changesContents : found.kind === loss.kind) change ??= event;
+    if (isContents ? changesContents : found.kind === loss.kind) changes.push(event);
     // Before a rename the file had another name, and before a removal the name was another file's.
     if (isContents && found.kind === 'rename') syncPath = found.from;
     if (isContents && found.kind === 'remove') break;
   }
-  // The cause of a sync's completion is its start.
-  if (change === undefined || (sync !== undefined && (trace.causes[sync] as number) > change)) return {};
-  return { change, ...(sync !== undefined && { sync }), ...(wasSyncing && { wasSyncing }) };
+  const lie = lies.find((each) => shown.includes(each)) ?? lies[0];
+  const covered = lie === undefined ? undefined : changes.find((each) => each < startOf(lie));
+  if (covered !== undefined) return { change: covered, sync: lie, wasLie: true };
+  const [sync] = syncs;
+  // A change during the sync comes first, because the program may have taken it for synced.
+  const overlapped =
+    sync === undefined ? undefined : changes.findLast((each) => startOf(sync) < each && each < sync);
+  const change = overlapped ?? changes[0];
+  if (change === undefined || (sync !== undefined && startOf(sync) > change)) return {};
+  return {
+    change,
+    sync,
+    // Without its start, a sync that completes after the change would seem to cover it.
+    ...(sync !== undefined && overlapped !== undefined && { syncStart: startOf(sync) }),
+    ...(starts.some((start) => start > change) && { wasSyncing: true }),
+  };
 }

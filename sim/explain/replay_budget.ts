@@ -5,13 +5,22 @@
 import type { StructuredMessage } from '../base/message.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
+import type { RunRequest } from '../run/run.ts';
 import type { Recorder } from '../run/world/recorder.ts';
 import { budgetFor, workOf } from '../search/budget.ts';
-import { caseOf, type Outcome, type Replay, type ReplayOptions, type Replays } from '../search/replays.ts';
+import {
+  caseOf,
+  type Outcome,
+  type Replay,
+  type ReplayOptions,
+  type Replays,
+  simulate,
+} from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { DeterminismError } from '../world/guard.ts';
 import type { Capture } from './action.ts';
 import { describeDivergence } from './divergence.ts';
+import { givePlacebo } from './placebo.ts';
 
 export interface ReplayBudgetOptions {
   /** The most replays besides the first (default: as budget.ts allows). explain.ts caps them too. */
@@ -61,6 +70,17 @@ export class ReplayBudget {
     isDecided: (soFar: Outcome) => boolean,
   ): Outcome | undefined {
     return this.runOptional(faultSchedule, { isDecided })?.outcome;
+  }
+
+  /**
+   * Returns the outcome of a placebo of the failing run of `request` at `atNs`. This replay is not optional,
+   * because no passing run is stated without it. It has the failing run's inputs, so it is not cached.
+   */
+  placeboAt(request: RunRequest, atNs: number, isDecided: (soFar: Outcome) => boolean): Outcome {
+    const runCase = caseOf(this.failing.info);
+    const options: ReplayOptions = { isDecided, onOpen: (run) => givePlacebo(run, atNs) };
+    return this.attempt(() => simulate(request, runCase, this.replayer.eventsMaxOf(runCase), options))
+      .outcome;
   }
 
   /**

@@ -47,7 +47,7 @@ import {
 } from './action.ts';
 import { discardingCloses, successorOf } from './closes.ts';
 import { crashActions, lastWarnings } from './crash.ts';
-import { findRetry, isLostWork, lostWork } from './disruptions.ts';
+import { findRetry, isLostWork, lostWork, missedBeforeBoot } from './disruptions.ts';
 import type { Failure } from './failure.ts';
 import { findLastingError } from './first_error.ts';
 import { actionsMentioning, idsIn, idsOfAction, valuesIn } from './ids.ts';
@@ -169,6 +169,9 @@ class Selector {
       this.nominateEach(mentions, Score.mentionsValue);
       this.addTransactions(mentions);
       this.nominateEach(lostWork(this.failure, this.actions), Score.reported);
+      // A run that passes without one fault has most likely missed the same messages.
+      if (this.failure.passing === undefined)
+        this.nominate(missedBeforeBoot(this.run.all)[0], Score.disrupted);
     }
     const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.end.atNs);
     if (needsGuesses) {
@@ -484,6 +487,7 @@ export function rowsOfExperiments({ experiments: { window, losses, condition } =
 
 /** Returns the rows that an action needs. A call that fails has one for its arrow and one for its error. */
 function rowsOf(action: Action): number {
+  if (action.kind === 'file') return action.start === undefined ? 1 : 2;
   const hasArrow = action.kind === 'message' && action.to !== action.lane;
   return hasArrow && action.failure !== undefined ? 2 : 1;
 }

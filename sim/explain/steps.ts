@@ -248,6 +248,11 @@ function describeLockWait(name: string, wait: LockWait, names: ReadonlyMap<numbe
 
 /** Returns an action's rows. A call has its first attempt if it was retried, its arrows, and any error. */
 function stepsOf(layout: Layout, action: Action, separatorOrders: readonly TracePosition[]): PlacedStep[] {
+  if (action.kind === 'file' && action.start !== undefined) {
+    const change = { kind: 'syncStart', path: action.change.path } as const;
+    const start = { ...action, ...action.start, events: [action.start.order], change };
+    return [localStep(layout, start), localStep(layout, action)];
+  }
   if (action.kind !== 'message') return [localStep(layout, action)];
   // An arrow needs two columns.
   if (action.to === action.lane) return [localCallStep(layout, action)];

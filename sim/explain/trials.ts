@@ -9,6 +9,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { countRead, FingerprintUnion } from '../trace/fingerprint.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { DeterminismError } from '../world/guard.ts';
+import { givePlacebo } from './placebo.ts';
 
 /** A replay of the failing run with edited inputs. */
 export interface Trial extends Replay {
@@ -114,6 +115,14 @@ export class Trials {
     if (probe !== undefined && forced === undefined)
       this.samples.push({ outcome: replay.outcome, result, conditions: probe });
     return { ...replay, result, ...(probe && { conditions: probe }) };
+  }
+
+  /** Whether the run, as `onOpen` changes it, still fails with each of two placebos at `atNs`. */
+  survivesPlacebos(atNs: number, onOpen?: (run: Run) => void): boolean {
+    return [1, 2].every(
+      (dose) =>
+        this.run({}, { onOpen: (run) => (onOpen?.(run), givePlacebo(run, atNs, dose)) }).result === 'fails',
+    );
   }
 
   /** Whether a trial lacks the violation, and breaks no property that the failing run has not broken too. */

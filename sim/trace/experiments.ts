@@ -61,10 +61,14 @@ export interface NeededLoss {
   readonly machine: string;
   /** The file's path, with its leading slash. */
   readonly path: string;
-  /** The last write, or the change to the name. Absent if the trace does not have it. */
+  /** The first write during `sync`, or else the last one, or the change to the name. Absent if the trace does not have it. */
   readonly change?: CitedStep;
   /** The last completed sync of the file, or for a name of its directory. Absent if there was none. */
   readonly sync?: CitedStep;
+  /** The start of `sync`, if that came before `change` and its completion after it. */
+  readonly syncStart?: CitedStep;
+  /** Set if the disk lied. `sync` is then one that persisted nothing, and `change` the last before it. */
+  readonly wasLie?: true;
   /** Set if a sync that covers the change had started, so that the program has not left one out. */
   readonly wasSyncing?: true;
 }

@@ -48,6 +48,11 @@ export interface Explanation {
    * or if that is not known.
    */
   readonly withoutFaults?: 'passes' | 'fails';
+  /**
+   * Set if a neutral change at the time of the removed fault also avoids the violation. A `passing` run, or
+   * one without faults, may then pass only because all that follows is shifted.
+   */
+  readonly mayBeShift?: true;
   /** The results of the experiments that narrow the cause. Absent if none has a result. */
   readonly experiments?: Experiments;
 }

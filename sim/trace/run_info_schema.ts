@@ -216,6 +216,8 @@ const neededLoss = z.object({
   path: text,
   change: citedStep.optional(),
   sync: citedStep.optional(),
+  syncStart: citedStep.optional(),
+  wasLie: z.literal(true).optional(),
   wasSyncing: z.literal(true).optional(),
 });
 const experiments = z.object({
@@ -255,6 +257,7 @@ const explanation = z.object({
     })
     .optional(),
   withoutFaults: z.enum(['passes', 'fails']).optional(),
+  mayBeShift: z.literal(true).optional(),
   experiments: experiments.optional(),
 });
 

@@ -230,6 +230,17 @@ export class VirtualNetwork {
     return passage;
   }
 
+  /**
+   * Skips a random number on each link, as one more message would. It leaves out a link that loses or
+   * duplicates messages, where that would change what the fault does.
+   */
+  skipLatency(): void {
+    this.links.forEach((link) => {
+      const { lossPer10k, duplicatePer10k } = link?.own?.parameters ?? this.parameters;
+      if (lossPer10k + duplicatePer10k === 0) link?.random.below(2);
+    });
+  }
+
   /** Picks which bit of a corrupted message flips. `bits` is the message's length in bits. */
   corruptBit(from: number, to: number, bits: number): number {
     return this.link(from, to).corruptBit(bits);

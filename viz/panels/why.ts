@@ -13,6 +13,7 @@ import { explanationOf } from '../model/evidence.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import { describeStep } from '../report/describe_step.ts';
+import { describeControl } from '../../sim/trace/summary/control_text.ts';
 import { findingsSection } from '../report/findings.ts';
 import { jump, section } from '../drawing/parts.ts';
 
@@ -47,11 +48,13 @@ export function whyPanel(session: Session): HTMLElement {
     if (change === 'violation') {
       const violation = model.info.verdict.violations[Math.max(0, session.violation)] as Violation;
       const explanation = explanationOf(model, violation);
+      const control = explanation && describeControl(explanation);
       causes = causesOf(model, violation);
       replaceChildren(
         place,
         explanation && findingsSection(explanation),
         section(t`What led to it`, ...causes.map(step)),
+        control && h('p', {}, translatedMessage(control)),
       );
     } else if (change !== 'selection') return;
     const at = causes.findIndex(({ event }) => event === session.selected);

@@ -1,10 +1,11 @@
 /** The report's list of faults. */
 import type { Explanation } from '../../sim/trace/explanation.ts';
+import { describeControl } from '../../sim/trace/summary/control_text.ts';
 import { h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import { describeFaultDuration, formatStepTime, shortLabel } from './describe_step.ts';
 
-/** Renders the faults, and the first difference from the passing run. */
+/** Renders the faults, the result of the control run, and the first difference from that run. */
 export function faultSummary(explanation: Explanation, openWhatIf?: () => void): HTMLElement {
   const { faults, shrunk, passing, steps } = explanation;
   const drawn = new Set(steps.flatMap((step) => (step.kind === 'fault' ? [step.fault] : [])));
@@ -31,6 +32,7 @@ export function faultSummary(explanation: Explanation, openWhatIf?: () => void):
     ),
   );
   const more = faults.length - listed.length;
+  const control = describeControl(explanation);
   return h(
     'section',
     { class: 'part fault-summary' },
@@ -47,6 +49,7 @@ export function faultSummary(explanation: Explanation, openWhatIf?: () => void):
     ),
     faults.length === 0 ? h('p', {}, t`None: the run fails without any fault.`) : h('ul', {}, ...items),
     more > 0 ? h('p', { class: 'quiet' }, t`Faults that no step uses: ${more}`) : null,
+    control === undefined ? null : h('p', {}, translatedMessage(control)),
     passing?.firstDifference === undefined
       ? null
       : h(

@@ -1,7 +1,6 @@
-/** The results of the replays of a failure: its experiments and its control run. */
+/** The results of the experiments on a failure. */
 import type { CitedStep } from '../../sim/trace/experiments.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
-import { describeControl } from '../../sim/trace/summary/control_text.ts';
 import { describeExperiments } from '../../sim/trace/summary/experiments_text.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
@@ -10,18 +9,19 @@ import { formatStepTime, shortLabel } from './describe_step.ts';
 /** Returns the address of an event in the timeline. */
 type EventLink = (event: number) => string;
 
-/** Renders the results, or returns null if there are none. With `linkTo`, the time of a step is a link. */
+/**
+ * Renders the results, or returns null if there are none. `linkTo` is for a page with the diagram: the time
+ * of a step is then a link, and the diagram's steps are not repeated.
+ */
 export function findingsSection(explanation: Explanation, linkTo?: EventLink): HTMLElement | null {
-  const control = describeControl(explanation);
-  const parts = [
-    ...describeExperiments(explanation).flatMap(({ experiment, statement, steps }) => [
+  const parts = describeExperiments(explanation, linkTo && explanation.steps).flatMap(
+    ({ experiment, statement, steps }) => [
       h('p', {}, ...withCode(translatedMessage(statement))),
       ...(steps.length === 0
         ? []
         : [h('ol', { class: `of-${experiment}` }, ...steps.map((step) => citedRow(step, linkTo)))]),
-    ]),
-    ...(control === undefined ? [] : [h('p', {}, translatedMessage(control))]),
-  ];
+    ],
+  );
   if (parts.length === 0) return null;
   const title = t`What replays show`;
   return h(

@@ -7,6 +7,11 @@ import type { Explanation } from '../explanation.ts';
 export function describeControl(explanation: Explanation): StructuredMessage | undefined {
   const { passing, withoutFaults, faults } = explanation;
   if (withoutFaults === 'fails') return msg('control/fails', 'It also fails without any fault.');
+  if (explanation.mayBeShift)
+    return msg(
+      'control/timing',
+      'It depends on timing: a slight change of the latencies avoids it, so no replay shows which fault it needs.',
+    );
   if (withoutFaults === 'passes') return msg('control/passes', 'It passes without faults.');
   const fault = faults[passing?.withoutFault ?? -1];
   if (fault === undefined) return undefined;

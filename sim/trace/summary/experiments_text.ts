@@ -2,7 +2,7 @@
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { formatShortTime } from '../../faults/schedule.ts';
 import type { CitedStep, DecidingCondition, Experiments, NeededLoss } from '../experiments.ts';
-import type { Explanation } from '../explanation.ts';
+import type { Explanation, Step } from '../explanation.ts';
 
 /** One statement of an experiment. */
 export interface Finding {
@@ -14,8 +14,14 @@ export interface Finding {
   readonly steps: readonly CitedStep[];
 }
 
-/** Returns the statements of the experiments, in the order in which to show them. */
-export function describeExperiments({ experiments = {}, faults }: Explanation): Finding[] {
+/**
+ * Returns the statements of the experiments, in the order in which to show them. A loss does not repeat its
+ * steps if they are all among those that the same screen has `shown` (default: none).
+ */
+export function describeExperiments(
+  { experiments = {}, faults }: Explanation,
+  shown: readonly Step[] = [],
+): Finding[] {
   const { window, losses, condition } = experiments;
   const findings: Finding[] = [];
   const fault = window && faults[window.fault];
@@ -28,13 +34,23 @@ export function describeExperiments({ experiments = {}, faults }: Explanation): 
     findings.push({ experiment: 'window', statement, steps: [window.opens, window.closes] });
   }
   for (const loss of losses?.needed ?? []) {
-    const steps = [loss.sync ?? [], loss.change ?? []].flat().sort((a, b) => (a.event ?? 0) - (b.event ?? 0));
+    const steps = [loss.syncStart, loss.sync, loss.change]
+      .filter((step) => step !== undefined)
+      .sort((a, b) => (a.event ?? 0) - (b.event ?? 0));
     const need = describeNeed(loss, losses?.lostCount ?? 1, losses?.needed.length ?? 1);
-    const statement =
-      steps.length === 0
-        ? need
-        : msg('experiment/loss', '{need} {history}:', { need, history: describeHistory(loss) });
-    findings.push({ experiment: 'losses', statement, steps });
+    const fields = { need, history: describeHistory(loss) };
+    const isNew = ({ event }: CitedStep): boolean =>
+      !shown.some(({ kind, events }) => kind === 'file' && events[0] === event);
+    if (steps.some(isNew))
+      findings.push({
+        experiment: 'losses',
+        statement: msg('experiment/loss', '{need} {history}:', fields),
+        steps,
+      });
+    else {
+      const statement = steps.length === 0 ? need : msg('experiment/shown-loss', '{need} {history}.', fields);
+      findings.push({ experiment: 'losses', statement, steps: [] });
+    }
   }
   if (condition !== undefined)
     findings.push({ experiment: 'condition', statement: describeCondition(condition), steps: [] });
@@ -64,7 +80,13 @@ function describeNeed({ kind, path, machine }: NeededLoss, count: number, needed
       );
 }
 
-function describeHistory({ kind, sync, wasSyncing }: NeededLoss): StructuredMessage {
+function describeHistory({ kind, sync, syncStart, wasSyncing, wasLie }: NeededLoss): StructuredMessage {
+  if (wasLie) return msg('experiment/lie', 'It was synced, but the syncs of that disk persisted nothing');
+  if (syncStart)
+    return msg(
+      'experiment/early-sync',
+      'Its last completed sync began before a change, and does not cover that',
+    );
   if (wasSyncing) return msg('experiment/syncing', 'The sync of this change had started, but not completed');
   if (kind === 'contents')
     return sync === undefined

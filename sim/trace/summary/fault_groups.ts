@@ -64,6 +64,25 @@ export function faultGroupsOf(file: RunFile, registry: FaultRegistry): FaultGrou
 }
 
 /**
+ * Returns the run with a schedule that also lists the repairs of the recovery phase that are faults
+ * themselves, such as the step with which a clock is set back. No schedule records what that phase derives.
+ */
+export function withHarmfulRepairs({ trace, info }: RunFile, registry: FaultRegistry): RunFile {
+  const derived = injectionsOf(tracedFaultsOf(trace), info, registry)
+    .filter((each) => each.entry === undefined && !each.isRepair)
+    .map(({ action, atNs }): ScheduledFault => ({ ...action, atNs, inRecovery: true }));
+  return { trace, info: { ...info, faultSchedule: [...info.faultSchedule, ...derived] } };
+}
+
+function tracedFaultsOf(trace: RunFile['trace']): TracedFault[] {
+  return eventsOfKind(trace, 'fault').map((event) => ({
+    event,
+    atNs: trace.timesNs[event] as number,
+    action: JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction,
+  }));
+}
+
+/**
  * Like `faultGroupsOf`, but also has the requests that the schedule sends, such as a put in a live run.
  * `later` are the repairs that will follow the trace.
  */
@@ -72,11 +91,7 @@ export function scheduleGroupsOf(
   registry: FaultRegistry,
   later: readonly Omit<TracedFault, 'event'>[] = [],
 ): FaultGroup[] {
-  const traced = eventsOfKind(trace, 'fault').map((event) => ({
-    event,
-    atNs: trace.timesNs[event] as number,
-    action: JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction,
-  }));
+  const traced = tracedFaultsOf(trace);
   return groupFaults([...traced, ...later.map((each) => ({ ...each, event: trace.length }))], info, registry);
 }
 

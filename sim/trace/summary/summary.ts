@@ -75,7 +75,7 @@ function failureSummaryOf(
     details: violation.details.filter((detail) => !isAmongSteps(detail, steps, isRetold)),
     steps,
     ...(control && { control }),
-    findings: explanation === undefined ? [] : describeExperiments(explanation),
+    findings: explanation === undefined ? [] : describeExperiments(explanation, steps),
     bugs: injectedBugsOf(options.bugs, profiles),
     others: violations.filter(
       (each, at) => at > 0 && violations.findIndex((other) => other.id === each.id) === at,

@@ -440,6 +440,14 @@ export class VirtualDisk implements Disk {
     return !this.syncs.some((sync) => sync.target === target) && !this.names.hasCovered([target, ...above]);
   }
 
+  /**
+   * Skips the latency of the next sync, as one more sync would.
+   * @internal
+   */
+  skipLatency(): void {
+    this.random.below(2);
+  }
+
   private submit(sync: PendingSync): void {
     const { latency } = this;
     const { syncMinNs, syncMeanNs } = isUnder(sync.path, latency.under ?? '') ? latency : defaultDiskLatency;
