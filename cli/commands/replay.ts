@@ -1,5 +1,6 @@
 /** `detcd replay`: repeats a run and compares it with its trace. Its other modes are in cli/replay. */
 import { Option } from 'commander';
+import { executeConfirmed } from '../../sim/run/phases/brief_recovery.ts';
 import { changesBetween, describeOtherBuild } from '../../sim/load/recorded_run.ts';
 import { describeNames, ownBuildName } from '../../sim/trace/fingerprint.ts';
 import { asRecorded } from '../../sim/run/verdict/verdict.ts';
@@ -146,7 +147,7 @@ function replay(saved: SavedRun, flags: ReplayFlags): number {
 
 function runReplay(request: RunRequest, recorded: RunFile, flags: ReplayFlags): RunFile {
   const { at, json } = flags;
-  if (!isDebugged(flags)) return execute(request, json !== true).file;
+  if (!isDebugged(flags)) return executeConfirmed(request, (each) => execute(each, json !== true)).file;
   if (at === undefined) return executeUnderDebugger(request);
   if (at === 'end')
     throw new UsageError('--at: expected the time or the event of a step, such as 2.5s or 412.');

@@ -28,6 +28,7 @@ import { readRun } from '../shared/saved_run.ts';
 import { sourcesOf } from './sources.ts';
 import { isUsageError, UsageError } from '../../sim/base/usage_error.ts';
 import { recordScenario } from '../../sim/files/run_records.ts';
+import { executeConfirmed } from '../../sim/run/phases/brief_recovery.ts';
 import { runSeed } from '../../sim/search/seed_run.ts';
 import type { ListedRun, SubjectTally } from '../../sim/trace/summary/results.ts';
 import type { GivenVariable } from '../../sim/load/variables.ts';
@@ -129,7 +130,9 @@ function rerun(run: LoadedRequest, recorded: RunInfo, request: RerunRequest, scr
   };
   const file = redacted(
     run,
-    fork ? forked(run, faultSchedule, fork) : runScenario({ ...run, faultSchedule }),
+    fork
+      ? forked(run, faultSchedule, fork)
+      : executeConfirmed({ ...run, faultSchedule }, (each) => ({ file: runScenario(each) })).file,
   );
   const { info } = file;
   const address = rerunPrefix + info.digest;

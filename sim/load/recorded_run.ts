@@ -42,6 +42,7 @@ export function recordedRequest(info: RunInfo, namedEtcd?: string): Omit<RunRequ
     ...(load === undefined ? {} : { load }),
     ...(etcd !== undefined && { etcd }),
     ...(inputPath && { inputPath }),
+    ...(info.options.hasBriefRecovery && { hasBriefRecovery: true }),
     ...(knownFailures && { knownFailures }),
   };
 }

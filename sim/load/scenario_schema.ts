@@ -53,6 +53,7 @@ const serviceShape = {
   isUpgradable: z.boolean().optional(),
   tasksName: z.unknown().optional(),
   recoveryMs: milliseconds.optional(),
+  briefRecoveryMs: milliseconds.optional(),
   faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
   bugs: z.array(z.string()).optional(),
   bugsHint: z.string().optional(),

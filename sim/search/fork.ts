@@ -52,8 +52,9 @@ export function requestBeforeFork(
   recorded: readonly ScheduledFault[],
   rest: ForkContinuation,
 ): RunRequest {
-  const { faultSchedule: _, ...live } = request;
-  return rest === 'nemesis' ? (live as RunRequest) : { ...request, faultSchedule: recorded };
+  // A fork may fail, which takes the full recovery.
+  const { faultSchedule: _faults, hasBriefRecovery: _isBrief, ...live } = request;
+  return rest === 'nemesis' ? live : { ...live, faultSchedule: recorded };
 }
 
 /**

@@ -7,9 +7,12 @@
  *
  * A correct program can fail a short run, as when a check expects 40 finished jobs. So only a full run can
  * fail the seed. If both have the same violation, the short one is reported, and needs no shrinking.
+ *
+ * The first run of most seeds also has a brief recovery (run/phases/brief_recovery.ts).
  */
 import { restartSeed, singleFaultOf, singleFaultSeed } from '../base/seed.ts';
 import { choosesStrategies } from '../faults/strategies/default_nemesis.ts';
+import { executeConfirmed, triesBriefRecovery } from '../run/phases/brief_recovery.ts';
 import { injectsFaults, type RunRequest, runScenario, surveyOf } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { violationKey } from '../trace/violation.ts';
@@ -23,14 +26,15 @@ const workAfterMs = 1000;
 
 /** Returns the seed's run, with a request from which `runScenario` repeats it. */
 export function runSeed<Request extends RunRequest>(full: Request): { request: Request; file: RunFile } {
-  const runOf = (request: Request) => ({ request, file: runScenario(request) });
+  const runOf = (request: Request) => executeConfirmed(request, (each) => ({ file: runScenario(each) }));
+  const brief = { ...full, hasBriefRecovery: triesBriefRecovery(full) };
   const number = full.faultSchedule === undefined ? singleFaultOf(full.seed) : 0;
   const survey = number === 0 ? undefined : surveyOf(full);
   const singleFault = survey?.sites.faultOf(full.seed);
-  if (survey === undefined || singleFault === undefined) return runOf(full);
+  if (survey === undefined || singleFault === undefined) return runOf(brief);
   const durationMs = Math.max(0, singleFault.endMs - survey.bootMs) + workAfterMs;
-  if (durationMs >= (full.durationMs ?? full.scenario.durationMs)) return runOf(full);
-  const short = runOf({ ...full, singleFault, durationMs });
+  if (durationMs >= (full.durationMs ?? full.scenario.durationMs)) return runOf(brief);
+  const short = runOf({ ...brief, singleFault, durationMs });
   if (short.file.info.verdict.passed) return short;
   const verified = runOf(full);
   const [[found], [real]] = [short.file.info.verdict.violations, verified.file.info.verdict.violations];

@@ -19,7 +19,9 @@ import { textWithoutCredentials } from '../files/run_files.ts';
 import { plural } from '../report/format.ts';
 import { redactorOf } from '../report/redaction.ts';
 import { abridge } from '../report/verdict.ts';
+import { triesBriefRecovery } from '../run/phases/brief_recovery.ts';
 import { injectsFaults, type RunRequest } from '../run/run.ts';
+import { findFailing } from '../search/stored/attempts.ts';
 import { type FailureReplay, replayFailure } from '../search/stored/neighbourhood.ts';
 import type { ShrinkResult } from '../search/shrink/shrink.ts';
 import { hasViolation, stepsOfShrunk } from '../search/stored/anchor_failure.ts';
@@ -232,8 +234,12 @@ function replayEntry(
   if (hasSteps(entry)) return replayFailure(seeded, entry, { isFailure, searches: true });
   if (typeof entry !== 'string') return replayUnshrunk(seeded, entry, isFailure);
   // The seed has just run. It was a race if the scenario has no faults, and otherwise its faults are unknown.
-  if (injectsFaults(seeded.scenario)) return { runs: 1, exercisedRuns: 0, hasUnknownFaults: true };
-  return replayFailure(seeded, { violation: '', seed: entry, steps: [] }, { isFailure, searches: true });
+  if (!injectsFaults(seeded.scenario))
+    return replayFailure(seeded, { violation: '', seed: entry, steps: [] }, { isFailure, searches: true });
+  // That run may have been too brief for the failure.
+  const attempts = triesBriefRecovery(seeded) ? [{ request: seeded }] : [];
+  const failing = findFailing(attempts, isFailure);
+  return { runs: 1 + attempts.length, exercisedRuns: 0, hasUnknownFaults: true, ...(failing && { failing }) };
 }
 
 function describeTried(entry: FailureEntry, replay: EntryReplay): string {

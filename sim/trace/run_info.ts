@@ -205,6 +205,8 @@ export interface RunOptions extends ServiceOverrides {
    */
   readonly knobs?: Knobs;
   readonly bugs: readonly string[];
+  /** Set if the run has confirmed its recovery only briefly (run/phases/brief_recovery.ts). */
+  readonly hasBriefRecovery?: true;
   /** The variables of `--env`, with null for a value that was not saved. Absent without that flag. */
   readonly env?: RecordedEnv;
   /** The known failures that an option or a flag added to the scenario's. Absent if there are none. */

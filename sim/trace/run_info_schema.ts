@@ -298,6 +298,7 @@ const runInfo = z.object({
     inputPath: z.optional(arrayOf(count)),
     knobs: z.optional(z.record(text, integer)),
     bugs: arrayOf(name),
+    hasBriefRecovery: z.optional(z.literal(true)),
     ...serviceOverridesShape(name),
     env: recordedEnvSchema.optional(),
     knownFailures: knownFailuresSchema.optional(),

@@ -41,6 +41,9 @@ const plans: readonly SeedPlan[] = [
   { hasLongOutage: true, attacks: 'any group', checksMajority: true },
 ];
 
+/** The number of seeds after which the plans repeat. */
+export const planCount: number = plans.length;
+
 /** Returns the plan of the seed with this number. */
 export function planOf(seedNumber: number): SeedPlan {
   return plans[seedNumber % plans.length] as SeedPlan;

@@ -43,7 +43,7 @@ export function describeRun(
     scenario: scenario.name,
     description: scenario.description,
     seed,
-    options,
+    options: run.recovery.isBrief ? { ...options, hasBriefRecovery: true } : options,
     ...(run.input && { input: run.input.text }),
     faultSchedule: [...injector.record, ...injector.recoveryFaults],
     ...(injector.strategies.used.size > 0 && { strategies: [...injector.strategies.used] }),

@@ -34,6 +34,8 @@ export interface RunRequest extends RunParameters {
    * correct system can fail in a draft, so its verdict is never reported.
    */
   readonly draftRecoveryMs?: number;
+  /** Lets the run confirm its recovery briefly (brief_recovery.ts, default false). */
+  readonly hasBriefRecovery?: boolean;
   /** The console to which the scenario's own code prints (default: none). It does not change the run. */
   readonly console?: object | undefined;
   /** Gets the lines that `go test` would print (default: none). It does not change the run. */

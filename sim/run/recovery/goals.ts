@@ -75,6 +75,8 @@ interface WatchedGoal {
 export class RecoveryGoals {
   /** Whether the run has stopped waiting for normal service. The goals of services still count. */
   hasGivenUp = false;
+  /** Whether the run confirms its recovery only briefly (phases/brief_recovery.ts). */
+  isBrief = false;
   /** The end of the time for which the recovery phase has left a minority out, or 0. */
   outageEndNs = 0;
   private readonly world: World;

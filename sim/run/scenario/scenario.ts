@@ -113,7 +113,8 @@ export interface Scenario<
   /**
    * The virtual milliseconds for which normal service must last after the faults. The programs then run for
    * as long again without the workload. The default is the most that a service needs, such as 10,000 for
-   * `node` and `go`, and 0 for `etcd`.
+   * `node` and `go`, and 0 for `etcd`. Most seeds of the default nemesis first try 2,000, and can only pass
+   * with that. A value that you set holds in every run.
    */
   readonly recoveryMs?: number;
   /**

@@ -96,8 +96,13 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
    * @internal
    */
   readonly tasksName?: StructuredMessage;
-  /** Its default for the scenario's `recoveryMs` (default 5,000). */
+  /** Its default for the scenario's `recoveryMs` (default: 5,000, and 2,000 in most seeds). */
   readonly recoveryMs?: number;
+  /**
+   * Replaces `recoveryMs` in most seeds (default: that holds in all).
+   * @internal
+   */
+  readonly briefRecoveryMs?: number;
   /** Its own faults. They are recorded, replayed and shrunk like the generic ones. */
   readonly faults?: readonly AnyFaultType[];
   /** The ids of the bugs that can be injected into it. */

@@ -12,6 +12,7 @@ import { writeFiles } from '../../host/program_files.ts';
 import { defaultOpenFilesMax } from '../../world/descriptors.ts';
 import { tapHttp } from '../../run/machines/http_tap.ts';
 import { ProcessHost } from '../../run/machines/process.ts';
+import { briefRecoveryMs } from '../../run/phases/brief_recovery.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import type { ReadyCondition } from '../../run/machines/readiness.ts';
 import type { Service, ServiceContext, ServiceInstance } from '../../run/scenario/service.ts';
@@ -154,6 +155,7 @@ export function go(program: string, options: GoOptions = {}): GoService {
     isConfigurable: true,
     tasksName: goTasksName,
     recoveryMs: 10_000,
+    briefRecoveryMs,
     prepare: () => void buildGo(found),
     create: (context) => createInstance(context, found, options, subject),
   };

@@ -8,6 +8,7 @@ import { checkInput } from '../../base/input.ts';
 import { writeFiles } from '../../host/program_files.ts';
 import { defaultOpenFilesMax } from '../../world/descriptors.ts';
 import { fullySimulated, ProcessHost } from '../../run/machines/process.ts';
+import { briefRecoveryMs } from '../../run/phases/brief_recovery.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import type { ReadyCondition } from '../../run/machines/readiness.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
@@ -165,6 +166,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     members: count,
     isConfigurable: true,
     recoveryMs: 10_000,
+    briefRecoveryMs,
     create(context) {
       const { world } = context;
       forwardPorts(context, options.forward);

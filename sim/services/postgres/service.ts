@@ -117,7 +117,7 @@ export function postgres(
     collapsed: true,
     isUpgradable: false,
     hasRoles: replicas > 0,
-    recoveryMs: replicas > 0 ? 10_000 : 5000,
+    ...(replicas > 0 && { recoveryMs: 10_000 }),
     faults: replicas > 0 ? replicationFaults(failover) : [],
     prepare: () => void loadEngine('postgres'),
     create(context) {

@@ -1,0 +1,3 @@
+import { variant } from './buggy.mjs';
+
+export default variant(true);
