@@ -13,6 +13,8 @@ process.env[process.platform === 'win32' ? 'TEMP' : 'TMPDIR'] = realpathSync.nat
 
 // Many tests fail on purpose. Those that check the experiments on a failure ask for them.
 process.env['DETCD_EXPERIMENTS'] = '0';
+// Most tests call `run` with a new scenario, so each of their passes would run twice.
+process.env['DETCD_REPEAT'] = '0';
 
 export default defineConfig({
   test: {

@@ -38,6 +38,9 @@ function leaveOut(scenario: Library.Scenario, strategies?: readonly string[]): L
   });
 }
 
+// A search repeats only its first pass, and here each seed gets a new scenario.
+process.env['DETCD_REPEAT'] = '0';
+
 async function shrinkLastRun(library: typeof Library, twinFile: string | undefined): Promise<ShrunkFailure> {
   const shrunk = library.shrink(lastRun);
   const explanation = shrunk.explain();

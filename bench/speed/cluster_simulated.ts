@@ -29,6 +29,7 @@ const load = (name: string): Promise<unknown> => import(new URL(`dist/program/${
 const { etcd, run } = (await load('library')) as typeof Library;
 const { catalogue, mixedRegisters, registers } = (await load('etcd')) as typeof Scenarios;
 
+process.env['DETCD_REPEAT'] = '0';
 const [durationMs = 0, seedCount = 0] = process.argv.slice(2).map(Number);
 const [members, clients] = [5, 5];
 // The real cluster cannot follow the catalogue's random requests, knobs and triggered faults.

@@ -31,8 +31,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
 import { formatRunReport, runJson } from '../shared/run_report.ts';
 import { reproduceCommand, showCommand } from '../../sim/report/command_lines.ts';
-import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
-import { examineRun } from '../../sim/pool/confirm.ts';
+import { examineRun, mayDiverge } from '../../sim/pool/confirm.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
 import { shellQuote } from '../../core/host/printing.ts';
@@ -158,7 +157,7 @@ function examine(
   { out }: OutputFlags,
   reproduce: string,
 ): RunFile {
-  const isRepeated = !isBuiltIn(request.scenario);
+  const isRepeated = mayDiverge(request.scenario);
   const { file, divergence } = withProgress(
     'check',
     isRepeated ? 'repeating the run' : 'looking for leaks',

@@ -27,7 +27,7 @@ import type { LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { withExperiments } from '../pool/experiments.ts';
-import { examineRun } from '../pool/confirm.ts';
+import { examineRun, mayDiverge } from '../pool/confirm.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { redactedDifference, redactedInfo, redactorOf } from '../report/redaction.ts';
 import { readRunFile, writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
@@ -114,6 +114,10 @@ export interface ShrinkOptions {
 
 const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
 
+/** The arguments of `run` whose pass it has repeated. An object in `paths` stands for a string. */
+const deterministic = new WeakSet<object>();
+const paths = new Map<string, object>();
+
 const isSingleFault = (seed: unknown): boolean =>
   typeof seed === 'string' && seedPattern.test(seed) && singleFaultOf(seed) > 0;
 const runOptionsSchema = overridesSchema.extend({
@@ -193,8 +197,8 @@ export interface ShrunkRun extends Run {
 }
 
 /**
- * Runs a scenario once from a seed and checks it. To check that it is deterministic, use `search`. Throws
- * UsageError if the scenario or an option is invalid.
+ * Runs a scenario from a seed and checks it. The first pass of each scenario runs twice, to check that it is
+ * deterministic, unless `DETCD_REPEAT` is `0`. Throws UsageError if the scenario or an option is invalid.
  *
  * @example
  * import { node, run } from 'detcd';
@@ -211,7 +215,14 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
     const seeded = { scenario: loader.loadArgument(scenario, call), ...overrides, seed: String(seed) };
     const { request: printing, file: finished } = runSeed(withOutput(seeded));
     const request = { ...printing, console: undefined };
-    const { file } = examineRun(request, finished, { isRepeated: false });
+    const key = typeof scenario === 'string' ? paths.getOrInsert(scenario, {}) : scenario;
+    const isRepeated =
+      process.env['DETCD_REPEAT'] !== '0' && mayDiverge(request.scenario) && !deterministic.has(key);
+    const { file, divergence } = examineRun(request, finished, { isRepeated });
+    // No replay can explain a run that does not repeat.
+    if (divergence !== undefined)
+      return resultOf(file, request, {}, () => ({ ...file, info: redactedInfo(request.scenario, file) }));
+    if (isRepeated && file.info.verdict.passed) deterministic.add(key);
     return resultOf(withVacuityCheck(file), request, {});
   });
 }

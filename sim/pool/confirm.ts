@@ -1,8 +1,8 @@
 /**
  * The checks of a run that take further runs: determinism, leaks, and the hint at module state.
  *
- * A run must be a function of its seed. So a search repeats the first pass of each scenario, and each failure
- * that it reports. A run that does not recur says nothing about the program. It shows that state leaks from
+ * A run must be a function of its seed. So every entry point repeats the first pass of each scenario, and a
+ * search also each failure that it reports. A run that does not recur says nothing about the program. It shows that state leaks from
  * one run to the next.
  */
 import { msg, verbatim } from '../base/message.ts';
@@ -38,8 +38,8 @@ export function notReproducible(seed: string, difference: readonly string[] = []
 export const hasDiverged = ({ id }: Violation): boolean => id === deterministic.id || id === sameCodeId;
 
 /** Whether a scenario has functions of the user's, which could keep state from one run to the next. */
-export const mayDiverge = (scenario: LoadedScenario): boolean =>
-  scenario.origin.isGoTest !== true && !isBuiltIn(scenario);
+export const mayDiverge = (scenario: CompleteScenario): boolean =>
+  (scenario as Partial<LoadedScenario>).origin?.isGoTest !== true && !isBuiltIn(scenario);
 
 /** The options of `examineRun`. */
 export interface Examination {

@@ -18,6 +18,8 @@ export const variables = {
       'A port, such as `9229`, on which the Node programs of one run wait for a debugger. In a test, choose the run with `DETCD_SEED`.',
     DETCD_EXPERIMENTS:
       '`0` skips the experiments that narrow the cause of a failure, which saves their replays. Use it for tests that are meant to fail.',
+    DETCD_REPEAT:
+      '`0` keeps `run()` from repeating the first pass of each scenario, which checks that it is deterministic. Use it to measure, or if a script collects data in outer variables.',
     DETCD_REDACT:
       '`0` turns redaction off. Reports, traces and the output then contain passwords, tokens and other secrets.',
     DETCD_STACK: 'If set, a command prints the stack trace of an internal error.',

@@ -9,6 +9,7 @@ import { pathToFileURL } from 'node:url';
 import type { Scenario } from 'detcd';
 import { fixedRuns, type Detcd } from './runs.ts';
 
+process.env['DETCD_REPEAT'] = '0';
 const [program = '', name = '', mode] = process.argv.slice(2);
 const detcd: Detcd = await import(pathToFileURL(join(program, 'library.js')).href);
 const { scenario, seeds, durationMs } = fixedRuns[name] ?? {

@@ -13,7 +13,7 @@ export default defineConfig({
     exclude: ['**/node_modules', ...separateSuites],
     tags: tiers,
     // Many tests fail on purpose. Those that check the experiments on a failure ask for them.
-    env: { DETCD_THOROUGH: '1', DETCD_EXPERIMENTS: '0' },
+    env: { DETCD_THOROUGH: '1', DETCD_EXPERIMENTS: '0', DETCD_REPEAT: '0' },
     setupFiles: ['test/support/compile_cache.ts', 'test/support/seed.ts'],
     testTimeout: 1_200_000,
     hookTimeout: 1_200_000,
