@@ -35,6 +35,8 @@ export async function runNodeTestFile(test: TestProcess): Promise<void> {
   test.catchUncaught();
   await test.loader.importFile(test.loader.main);
   await test.process.own(nodeTestOf).finish();
+  // Unlike Jest and vitest, Node's runner fails a file for an assertion that fails after its test.
+  await test.awaitIdle();
 }
 
 class NodeTest {

@@ -1,8 +1,10 @@
 /** The parts that the adapters of all test runners share. They run in the worker thread. */
 import { inspect, stripVTControlCharacters } from 'node:util';
-import { nsPerMs } from '../../../../core/limits.ts';
+import { nsPerMs, nsPerSecond } from '../../../../core/limits.ts';
+import { msg } from '../../../base/message.ts';
 import { assertionOf } from '../../../run/machines/thrown.ts';
 import type { TestFailure, TestListener } from '../../../run/workload/test_runner.ts';
+import { loopOf } from '../event_loop.ts';
 import type { TestSettings } from '../launch/executable.ts';
 import type { Loader } from '../loader/loader.ts';
 import { loaderOf } from '../loader/program.ts';
@@ -16,6 +18,13 @@ export interface TestCalls extends TestListener {
 }
 
 const pollNs = 100 * nsPerMs;
+/** The limit of `awaitIdle`. A pool or an interval that the tests have left would never let it end. */
+const idleNsMax = nsPerSecond;
+
+const timerLeft = msg(
+  'tests/timer-left',
+  'A test file still had a timer 1 s after its last test. If that leads to an assertion, await it. Otherwise clear it in `after`.',
+);
 
 /** Returns the state of a process that runs a test file. Use it through `process.own`. */
 export const testProcessOf = (process: NodeProcess): TestProcess => new TestProcess(process);
@@ -57,6 +66,19 @@ export class TestProcess {
   /** Waits for those requests. A hook that closes the server, or the exit, would hide a hang. */
   async awaitRequests(): Promise<void> {
     while (this.isServing) await new Promise<void>((resolve) => this.process.later(resolve, pollNs));
+  }
+
+  /** Waits until the work that the tests have left unawaited has ended. */
+  async awaitIdle(): Promise<void> {
+    const { process } = this;
+    const pending = (): string[] => {
+      process.own(loopOf).updateHandle();
+      return [...process.activeHandles].flatMap(({ what }) => (what === 'server' ? [] : what));
+    };
+    // One handle is that of `startTestFile`.
+    for (let waitNs = nsPerMs; waitNs < idleNsMax && pending().length > 1; waitNs *= 2)
+      await new Promise<void>((resolve) => process.later(resolve, waitNs));
+    if (pending().includes('timer')) process.system.send.noteUnchecked(timerLeft);
   }
 
   /** Imports a module. The caller states its type. */

@@ -35,6 +35,18 @@ const createAndRead = `const name = '/' + Math.random();
   it('creates', async () => assert.equal((await call('POST', name)).status, 200));
   it('reads', async () => assert.equal((await call('GET', name)).status, 200));`;
 
+it.each([
+  ['fails its file', 'setTimeout(() => assert.ok(false), 500)', ['tests/pass'], []],
+  ['may hold', 'setTimeout(() => assert.ok(true), 500)', [], []],
+  ['is unchecked if it comes too late', 'setTimeout(() => assert.ok(false), 5000)', [], ['tests/timer-left']],
+])('an assertion after its test %s', { tags: 'slow' }, (_, body, ids, notes) => {
+  const { verdict, warnings = [] } = infoOf(
+    suiteOf({ 'a.test.mjs': nodeTest(`it('forgets', () => { ${body} });`) }, noFaults),
+  );
+  expect(verdict.violations.map(({ id }) => id)).toEqual(ids);
+  expect(warnings.map(({ messageId }) => messageId)).toEqual(notes);
+});
+
 describe('tests() under faults', { tags: 'slow' }, () => {
   it('only counts a failure during the faults', () => {
     const info = infoOf(suiteOf(files(server(durable), createAndRead), outage(500)));
