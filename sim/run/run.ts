@@ -58,6 +58,7 @@ import {
   type Survey,
 } from './verdict/works_without_faults.ts';
 import type { Replay } from './workload/workload_program.ts';
+import { UnawaitedPromises } from './world/unawaited.ts';
 import { RunStopped, type World } from './world/world.ts';
 
 export { injectsFaults, type RunRequest, worldSeedOf } from './phases/request.ts';
@@ -115,6 +116,7 @@ export class Run {
   private readonly restart: Restart;
   /** Whether a caller has changed the faults, so that the request alone does not repeat the run. */
   private isSteered = false;
+  private readonly promises = new UnawaitedPromises();
 
   constructor(
     request: RunRequest,
@@ -167,6 +169,7 @@ export class Run {
       endFaults(parts);
       const normal = awaitRecovery(parts);
       readFinalState(parts, normal);
+      this.world.flushOutput();
     });
   }
 
@@ -178,6 +181,7 @@ export class Run {
     );
     const info = { ...checked, verdict: withoutUnsimulated(checked.verdict) };
     this.dispose();
+    if (info.verdict.violations.length === 0) this.promises.requireFulfilled();
     const fingerprint = this.origin.fingerprintOfRun?.(this.world);
     const file = { info: fingerprint === undefined ? info : { ...info, fingerprint }, trace: this.trace };
     const failure = selectFailure(info.verdict.violations, this.parts.request.failure);
@@ -221,7 +225,7 @@ export class Run {
 
   private guarded<Result>(work: () => Result): Result {
     try {
-      return withConsole(this.parts.request.console, () => deterministic(work));
+      return withConsole(this.parts.request.console, () => this.promises.watch(() => deterministic(work)));
     } catch (error) {
       this.dispose();
       if (error instanceof UsageError && error.cause instanceof UntracedCallError) this.throwWithLine();

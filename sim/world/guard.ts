@@ -105,6 +105,11 @@ export function isInRun(): boolean {
   return state.scope !== null;
 }
 
+/** Whether this code was called during a run, outside any process, and with the guard on. */
+export function isGuardedCode(): boolean {
+  return state.scope !== null && state.active === null && !state.isSuspended;
+}
+
 /** Makes the globals those of a process, or the guarded ones. Returns the previous ones, to switch back. */
 export function switchGlobals(next: ProcessGlobals | null): ProcessGlobals | null {
   const previous = state.active;

@@ -583,6 +583,19 @@ export class ProcessHost {
   }
 
   /**
+   * Calls `flush`, which logs a last line without a line break, when the process or the run ends.
+   * @internal
+   */
+  onOutputEnd(flush: () => void): void {
+    const { outputFlushes } = this.world;
+    outputFlushes.add(flush);
+    this.onEnd(() => {
+      outputFlushes.delete(flush);
+      flush();
+    });
+  }
+
+  /**
    * Releases what the process holds. None of its callbacks runs afterwards.
    * @internal
    */

@@ -369,6 +369,11 @@ export class World implements Topology {
   computingEvents = 0;
   private nemesisEvents = 0;
   private readonly observers: (() => void)[] = [];
+  /**
+   * The functions that log the unfinished last lines of the live processes.
+   * @internal
+   */
+  readonly outputFlushes = new Set<() => void>();
   private readonly bootRandom: RandomStream;
   private isNemesisStopped = false;
   /** The end of the fault phase before its first extension, or -1 once a violation has set the end. */
@@ -522,6 +527,16 @@ export class World implements Topology {
     this.scheduler.takeOut((kind) => kind === WorldEvent.task);
     this.end(servers);
     this.isStopped = false;
+  }
+
+  /**
+   * Logs the last lines that have no line break, and lets the observers check them.
+   * @internal
+   */
+  flushOutput(): void {
+    const { length } = this.logs.lines;
+    for (const flush of this.outputFlushes) flush();
+    if (this.logs.lines.length > length) for (const observer of this.observers) observer();
   }
 
   /** Calls `observer` after every event, once even if it is added again. */

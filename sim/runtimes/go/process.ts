@@ -126,7 +126,12 @@ export class GoProcess implements Process, Kernel {
       () => this.resume(),
       (stallNs) => this.unsupportedCalls.onStall(stallNs),
     );
-    for (let i = 0; i < 3; i++) descriptors.add(new StandardStream(memory, (line) => this.onLine(line)));
+    for (let i = 0; i < 3; i++) {
+      const stream = new StandardStream(memory, (line) => this.onLine(line));
+      descriptors.add(stream);
+      // An observer needs the stack of the write.
+      if (start.observer === undefined) host.onOutputEnd(() => stream.close());
+    }
     const files = new Files(this, start.env['PWD'] ?? '/');
     this.mappings = new Mappings(this, files);
     const calls: Imports = {

@@ -245,7 +245,7 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
       level,
       () => new LineSplitter((line) => log(line, { level }), withoutForeignFrames),
     );
-  host.onEnd(() => streams.forEach((stream) => stream.flush()));
+  host.onOutputEnd(() => streams.forEach((stream) => stream.flush()));
   return {
     /** Logs a line. `fields` is the JSON of an object that was logged with it. */
     log: (level: LogLevel, text: string, fields?: string): void => log(text, { level, fields }),

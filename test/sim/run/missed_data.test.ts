@@ -128,6 +128,31 @@ describe('a property that returns nothing', () => {
   });
 });
 
+describe('async code in a scenario', { tags: 'slow' }, () => {
+  const verify = async (isTrue: boolean): Promise<void> => assert.ok(isTrue);
+  const verifyLater = (): void => void Promise.resolve(false).then(assert.ok);
+
+  it.each<[string, Scenario]>([
+    ['check', { check: (state) => void verify(!hasReads(state)) }],
+    ['always', { always: { holds: (state) => void verify(!hasReads(state)) } }],
+    ['a callback of then()', { check: (state) => void (hasReads(state) && verifyLater()) }],
+    [
+      'the workload',
+      {
+        *workload(client: Client) {
+          void verify((yield* client.request(1, { f: 'read' })).status !== 'ok');
+        },
+      },
+    ],
+  ])('is a usage error with its line in %s', (_, fields) => {
+    expect(() => run(withProperty(fields))).toThrow(/missed_data\.test\.ts:\d+: nothing awaits/);
+  });
+
+  it('passes if it has ended without an error', () => {
+    expect(run(withProperty({ check: (state: RunState) => void verify(hasReads(state)) })).passed).toBe(true);
+  });
+});
+
 describe('a step that etcd refuses', { tags: 'slow' }, () => {
   function stepsLeftBy(runbook: (nemesis: EtcdNemesis) => Script<unknown>) {
     const result = run({

@@ -92,7 +92,7 @@ function endingMembers({ loop }: Boot, api: Api): Exports {
 function createOutput(boot: Boot, fd: number, level: LogLevel): Writable {
   const { host } = boot.loop;
   const [lines, decoder] = [new LineSplitter((line) => host.log(line, { level })), new StringDecoder()];
-  host.onEnd(() => lines.flush());
+  host.onOutputEnd(() => lines.flush());
   const Stream = boot.builtin('stream')['Writable'] as typeof Writable;
   return outputOf(Stream, fd, (bytes) => {
     host.checkRunning();
