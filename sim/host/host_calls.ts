@@ -23,6 +23,7 @@ import type * as Sqlite from 'node:sqlite';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
+import workerThreads from 'node:worker_threads';
 import { UsageError } from '../base/usage_error.ts';
 import { activeGlobals } from '../world/guard.ts';
 import { addInputs, currentInput, HostCache, type HostInput, recording } from './inputs.ts';
@@ -287,6 +288,13 @@ function install(): void {
   // remove it.
   const sqlite = thread.getBuiltinModule('node:sqlite') as typeof Sqlite | undefined;
   wrap(sqlite?.DatabaseSync.prototype ?? {}, usesOfDatabase, (name) => `Database.${name} of node:sqlite`);
+  // Only a program that runs the test's own modules can reach the real class.
+  const construct = (...args: Parameters<typeof Reflect.construct>): object => {
+    const refusal = state.refuseProgram('Worker of node:worker_threads');
+    if (refusal !== undefined) throw refusal;
+    return Reflect.construct(...args) as object;
+  };
+  Reflect.set(workerThreads, 'Worker', new Proxy(workerThreads.Worker, { construct }));
   syncBuiltinESMExports();
 }
 

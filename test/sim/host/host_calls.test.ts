@@ -140,6 +140,21 @@ run({ machines: { app: callback(program, { sharesVariables: true }) }, durationM
     expect(database.prepare('select id from marks').all()).toEqual([{ id: 1 }]);
   });
 
+  it('is not changed by a thread of a program that shares its variables', () => {
+    const script = `import { Worker } from 'node:worker_threads';
+import { callback, run } from 'detcd';
+const start = (name) => new Worker("require('fs').writeFileSync('" + name + "', '')", { eval: true });
+try {
+  run({ machines: { app: callback(() => (start('inside'), {}), { sharesVariables: true }) }, durationMs: 100 });
+} catch ({ message }) {
+  console.log(message);
+}
+start('outside');`;
+    const folder = project({ 'script.mjs': script });
+    expect(node(folder, 'script.mjs').output).toContain('the program calls Worker of node:worker_threads');
+    expect(['inside', 'outside'].filter((name) => existsSync(join(folder, name)))).toEqual(['outside']);
+  });
+
   it('is not changed by a program that was passed as an object', () => {
     const script = `import { callback, run } from 'detcd';
 import { remove } from 'keeps-its-import';
