@@ -352,14 +352,13 @@ export class TcpSocket {
     return count;
   }
 
-  /**
-   * Asks the tap, if the peer's own close is next to read. A connection that a fault has ended is not hidden.
-   */
+  /** Asks the tap, if the end of the connection is next to read. A peer that only shuts down still waits. */
   private hidesClose(): boolean {
     const { peer, isCloseHidden: wasHidden } = this;
     const isNext = this.unread.length === 0 && (this.hasPeerEnded || this.state === 'over');
-    const isClosed = isNext && !this.isReleased && peer?.isReleased === true && peer.failure === null;
-    this.isCloseHidden = isClosed && this.tap?.hidesClose?.() === true;
+    const isClosed = this.state === 'over' || this.isClosedByProxy || peer?.isReleased === true;
+    const isByFault = peer?.isReleased !== true || peer.failure !== null;
+    this.isCloseHidden = isNext && isClosed && !this.isReleased && this.tap?.hidesClose?.(isByFault) === true;
     if (wasHidden && !this.isCloseHidden) this.wake();
     return this.isCloseHidden;
   }

@@ -25,6 +25,9 @@ export interface Hello {
 const recordStart = '\x16\x03\x03';
 const headerBytes = recordStart.length + 2;
 
+/** Whether a connection's first bytes, one per character, start a handshake record of any version of TLS. */
+export const isHandshake = (received: string): boolean => received.startsWith(recordStart.slice(0, 2));
+
 export function formatHello(hello: Hello): Uint8Array {
   const body = fromText(JSON.stringify(hello));
   return toBytes(

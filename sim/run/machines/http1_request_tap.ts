@@ -69,9 +69,9 @@ export class Http1RequestTap implements ConnectionTap {
     for (const { follower } of this.open.splice(0)) follower.onEnd(false);
   }
 
-  hidesClose(): boolean {
+  hidesClose(isByFault: boolean): boolean {
     const [oldest] = this.open;
-    return oldest?.isRead === true && oldest.follower.keepsWaiting();
+    return oldest?.isRead === true && oldest.follower.keepsWaiting(isByFault);
   }
 
   private begin(head: HttpHead): void {

@@ -131,14 +131,14 @@ export class Http2RequestTap implements ConnectionTap {
       else this.leave(stream);
   }
 
-  hidesClose(): boolean {
-    return this.streams.keys().some((id) => this.keepsWaiting(id));
+  hidesClose(isByFault: boolean): boolean {
+    return this.streams.keys().some((id) => this.keepsWaiting(id, isByFault));
   }
 
   /** Whether the server is not to learn that the client of a stream has given up. */
-  keepsWaiting(id: number): boolean {
+  keepsWaiting(id: number, isByFault = false): boolean {
     const stream = this.streams.get(id);
-    return stream?.isOpen === true && stream.isRead && stream.follower?.keepsWaiting() === true;
+    return stream?.isOpen === true && stream.isRead && stream.follower?.keepsWaiting(isByFault) === true;
   }
 
   /** Records that a stream is a call with a single response, which only its runtime knows. */

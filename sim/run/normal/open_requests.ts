@@ -13,6 +13,7 @@
  *
  *     after a fault, if the baseline shows that the route responds    it waits, for one request at a time
  *     otherwise, since leaving may be what the scenario tests         it leaves, and waits in a replay
+ *     if a fault has ended the connection, which the server must see  the same
  *
  * A server in a test's own process may be a stub that is meant to hang, so only its prompt routes count.
  */
@@ -160,15 +161,17 @@ export class OpenRequests {
     }
   };
 
-  /** Decides for a request whose client has just given up. It is called from the server's process. */
-  private keepsWaiting(own: OpenRequest): boolean {
+  /** Decides for a request that has just lost its client. It is called from the server's process. */
+  private keepsWaiting(own: OpenRequest, isByFault: boolean): boolean {
     const { request, readNs } = own;
-    if (readNs <= this.waitsUntilNs) return true;
+    // Other requests may wait for the end of one that is meant to stay open, as for a lock.
+    if (readNs <= this.waitsUntilNs) return !this.mayStayOpen(request);
     const { stoppedNs } = this.attempts;
     const speed = this.baseline?.speedOf(request) ?? 'staysOpen';
     // The end of the workload cuts off a long poll, after which nothing is left to report.
     const isCutOff = readNs < stoppedNs && stoppedNs < Infinity;
-    if (speed === 'staysOpen' || (isCutOff && (speed === 'ends' || stoppedNs - readNs < 2 * heldNs))) {
+    const mayBeHeld = isCutOff && (speed === 'ends' || stoppedNs - readNs < 2 * heldNs);
+    if (isByFault || speed === 'staysOpen' || mayBeHeld) {
       if (request.awaitsServer()) this.left.push(own);
       return false;
     }
@@ -226,7 +229,7 @@ export class OpenRequests {
       if (hasResponse)
         this.responsive.set(item.key, Math.max(own.readNs, this.responsive.get(item.key) ?? 0));
     };
-    return { onEnd, keepsWaiting: () => (own.keepsWaiting ??= this.keepsWaiting(own)) };
+    return { onEnd, keepsWaiting: (isByFault) => (own.keepsWaiting ??= this.keepsWaiting(own, isByFault)) };
   }
 
   private isAwaited(own: OpenRequest): boolean {
@@ -235,13 +238,16 @@ export class OpenRequests {
 
   private mustEnd(own: OpenRequest): boolean {
     const { request, readNs } = own;
-    const { mayStayOpen = [] } = this.expectations;
     if (isLocal(request) && !this.isPrompt(request)) return false;
     if (request.mayBeStream && this.speedOf(request) === 'staysOpen') return false;
-    if (mayStayOpen.some((route) => matches(route, request))) return false;
+    if (this.mayStayOpen(request)) return false;
     if (this.senderOf(own).kind !== null) return true;
     // Even a busy long poll stays open once the workload has stopped, because nothing is left to report.
     return this.isPrompt(request) && this.attempts.stoppedNs - readNs >= 2 * heldNs;
+  }
+
+  private mayStayOpen(request: ReceivedRequest): boolean {
+    return this.expectations.mayStayOpen?.some((route) => matches(route, request)) === true;
   }
 
   private isPrompt(request: ReceivedRequest): boolean {

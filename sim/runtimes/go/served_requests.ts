@@ -4,12 +4,12 @@
  * a statement belongs to the request that its goroutine has read and not yet answered, or to the one for
  * which its goroutine was started.
  */
-import { HttpDecoder } from '../../protocols/http1.ts';
+import { headerValues, HttpDecoder } from '../../protocols/http1.ts';
 import { dataAccessOf, type ServedRequest } from '../../run/machines/data_access.ts';
+import { GraphQlBody } from '../../run/machines/graphql_body.ts';
 import { isInterim } from '../../run/machines/http_tap.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { tapRequests } from '../../run/machines/request_tap.ts';
-import { graphQlStart, hasGraphQlErrors } from '../../trace/summary/served.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import type { Goroutines } from './goroutines.ts';
 import { StreamHandlers } from './stream_handlers.ts';
@@ -22,7 +22,7 @@ function combine(taps: readonly Partial<ConnectionTap>[]): ConnectionTap {
     onRead: (bytes) => taps.forEach((tap) => tap.onRead?.(bytes)),
     onWrite: (bytes) => taps.forEach((tap) => tap.onWrite?.(bytes)),
     onClose: () => taps.forEach((tap) => tap.onClose?.()),
-    hidesClose: () => taps.some((tap) => tap.hidesClose?.()),
+    hidesClose: (isByFault) => taps.some((tap) => tap.hidesClose?.(isByFault)),
   };
 }
 
@@ -35,8 +35,8 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
   const tap = (): ConnectionTap => {
     const [requests, responses] = [new HttpDecoder('request'), new HttpDecoder('response')];
     let current: { readonly request: ServedRequest; readonly goroutine: number } | undefined;
-    /** The response that is being written, while it may be a GraphQL result. */
-    let result: { readonly request: ServedRequest; body: string } | undefined;
+    /** The response that is being written. */
+    let result: { readonly request: ServedRequest; readonly body: GraphQlBody } | undefined;
     const release = (): void => {
       if (current !== undefined) unanswered.delete(current.goroutine);
       current = undefined;
@@ -54,14 +54,12 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
       onWrite(bytes) {
         responses.isResponseToHead = current?.request.method === 'HEAD';
         for (const part of responses.push(bytes)) {
-          if (result !== undefined && part.kind === 'body') {
-            result.body += Buffer.from(part.bytes).toString();
-            if (!graphQlStart.test(result.body)) result = undefined;
-          } else if (result !== undefined && part.kind === 'end')
-            result.request.hasErrors = hasGraphQlErrors(result.body);
+          if (part.kind === 'body') result?.body.add(part.bytes);
+          if (part.kind === 'end' && result !== undefined) result.request.hasErrors = result.body.hasErrors();
           if (part.kind !== 'head' || isInterim(part.status) || current === undefined) continue;
           current.request.status = part.status;
-          result = { request: current.request, body: '' };
+          const [encoding] = headerValues(part.headers, 'content-encoding');
+          result = { request: current.request, body: new GraphQlBody(encoding) };
           release();
         }
       },

@@ -10,7 +10,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { graphQlStart, hasGraphQlErrors } from '../../trace/summary/served.ts';
+import { GraphQlBody } from '../../run/machines/graphql_body.ts';
 import { followGrpcServer } from './grpc_deadlines.ts';
 import { type Callback, current, type NodeProcess, replace } from './process.ts';
 
@@ -66,12 +66,11 @@ function begin(requests: ServedRequests, request: IncomingMessage, response: Ser
   send.beginRequest(key, request.method ?? '', request.url ?? '');
   // The events of the body come from the connection.
   replace(request, 'emit', (emit) => requests.bind(emit, key));
-  // Null once the body cannot be a GraphQL result.
-  let body: string | null = '';
+  let body: GraphQlBody | undefined;
   const collect = (chunk: unknown): void => {
-    if (body === null || !(typeof chunk === 'string' || chunk instanceof Uint8Array)) return;
-    const text = typeof chunk === 'string' ? chunk : Buffer.from(chunk).toString();
-    body = body === '' && !graphQlStart.test(text) ? null : body + text;
+    if (!(typeof chunk === 'string' || chunk instanceof Uint8Array)) return;
+    body ??= new GraphQlBody(encodingOf(response));
+    body.add(typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk);
   };
   replace(response, 'write', () => (...args: unknown[]) => {
     collect(args[0]);
@@ -80,10 +79,16 @@ function begin(requests: ServedRequests, request: IncomingMessage, response: Ser
   // A fault at the response's write would prevent any later report. Frameworks exchange the prototype.
   replace(response, 'end', () => (...args: unknown[]) => {
     collect(args[0]);
-    send.endRequest(key, response.statusCode, hasGraphQlErrors(body));
+    send.endRequest(key, response.statusCode, body?.hasErrors() === true);
     return Object.getPrototypeOf(response).end.apply(response, args);
   });
   return key;
+}
+
+/** `getHeader` misses the headers that were passed to `writeHead`. */
+function encodingOf(response: ServerResponse & { readonly _header?: string | null }): string {
+  const written = /^content-encoding:(.*)/im.exec(response._header ?? '')?.[1];
+  return written ?? String(response.getHeader('content-encoding') ?? '');
 }
 
 /** Extends a CommonJS module that has just been evaluated, if requests pass through it. */

@@ -29,7 +29,11 @@ const server = `const db = new (require('node:sqlite').DatabaseSync)('app.db');
     },
     graphql(name, response) {
       try { insert('notes', null); } catch {}
-      response.write(JSON.stringify({ data: null, errors: name === 'reports' ? [{ message: 'no' }] : [] }));
+      const [outcome, encoding] = name.split('-');
+      const body = JSON.stringify({ data: null, errors: outcome === 'reports' ? [{ message: 'no' }] : [] });
+      if (encoding === 'gzip') response.setHeader('content-encoding', encoding);
+      if (encoding === 'br') response.writeHead(200, { 'Content-Encoding': encoding });
+      response.write(require('zlib')[{ gzip: 'gzipSync', br: 'brotliCompressSync' }[encoding]]?.(body) ?? body);
     },
     swallowed() { try { insert('notes', null); } catch {} },
   };
@@ -82,11 +86,16 @@ function adviceFor(...args: Parameters<typeof runsFor>) {
   return { id: violation?.id, incompleteWrites: Object.fromEntries(entries) };
 }
 
-it('a GraphQL response with `errors` acknowledges no write', { tags: 'slow' }, () => {
-  const idsFor = (name: string) => runsFor([`/graphql/${name}`])[0]?.verdict.violations.map(({ id }) => id);
-  expect(idsFor('reports')).not.toContain('request/acknowledged-writes');
-  expect(idsFor('hides')).toContain('request/acknowledged-writes');
-});
+it.each(['plain', 'gzip', 'br'])(
+  'a GraphQL response with `errors` acknowledges no write: %s',
+  { tags: 'slow' },
+  (encoding) => {
+    const idsFor = (name: string) =>
+      runsFor([`/graphql/${name}-${encoding}`])[0]?.verdict.violations.map(({ id }) => id);
+    expect(idsFor('reports')).not.toContain('request/acknowledged-writes');
+    expect(idsFor('hides')).toContain('request/acknowledged-writes');
+  },
+);
 
 it('a pass after a power loss lists the commits of SQLite as unchecked', { tags: 'slow' }, () => {
   function* nemesis(own: Nemesis) {

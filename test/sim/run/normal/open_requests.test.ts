@@ -175,8 +175,15 @@ describe('on a connection that a fault has ended', { tags: 'slow' }, () => {
         expect(violationsOf(third, fields())).toEqual([]);
       });
 
-      it('a hang is still one, unless the server sees the end of the connection', () => {
-        expect(violationsOf('', fields())).toMatchObject(fault === 'resetConnections' ? [] : hang);
+      it('a hang is still one', () => {
+        expect(violationsOf("response.on('close', () => {})", fields())).toMatchObject(hang);
+      });
+
+      it.runIf(fault === 'resetConnections')('a handler sees the reset, and may then drop its work', () => {
+        const third = `const timer = setTimeout(() => response.end(), 2000);
+          response.on('close', () => response.writableEnded || (clearTimeout(timer), console.log('cancelled')));`;
+        const check: Scenario['check'] = ({ logs }) => logs('cancelled').length === 1;
+        expect(violationsOf(third, { ...fields(), check })).toEqual([]);
       });
     },
   );
@@ -214,6 +221,27 @@ describe('a workload program', { tags: 'slow' }, () => {
     expect(violationsOf('', { workload }, 'https')).toMatchObject(hang);
     expect(violationsOf('setTimeout(() => response.end(), 3000)', { workload }, 'https')).toEqual([]);
   });
+});
+
+it.each([
+  ['real TLS', "net.connect(80, 'api').end(Buffer.from([0x16, 3, 1, 0, 1, 1]))", ['http/encrypted']],
+  ["Node's simulated TLS", "tls.connect(443, 'api').end('a')", []],
+])('a connection with %s, and the notes on its requests', { tags: 'slow' }, (_, connect, expected) => {
+  const api = `const serve = (socket) => socket.on('data', () => console.log('read'));
+    require('net').createServer(serve).listen(80); require('tls').createServer({}, serve).listen(443);`;
+  const scenario = scenarioOf({ 'api.cjs': api }, (node) => ({
+    machines: { api: node('api.cjs', { ready: { port: 80 } }) },
+    workload: program(`const [net, tls] = [await import('node:net'), await import('node:tls')];
+      await client.operation('send', async () => void ${connect}.on('error', () => {}))`),
+    clients: 1,
+    durationMs: 500,
+    recoveryMs: 0,
+    nemesis: { faults: [] },
+  }));
+  const { info, trace } = runScenario({ scenario, seed: '1' });
+  expect(trace.strings).toContain('read');
+  const notes = (info.warnings ?? []).filter(({ messageId }) => messageId?.startsWith('http/'));
+  expect(notes).toMatchObject(expected.map((messageId) => ({ messageId, kind: 'unchecked' })));
 });
 
 describe('a long poll for which `operationKind` returns null', { tags: 'slow' }, () => {

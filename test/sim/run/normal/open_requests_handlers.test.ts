@@ -22,7 +22,7 @@ const stepsClock: Scenario = {
 const trigger = `const startMs = Date.now(); let count = 0;
   const isHit = () => Date.now() - startMs >= 1e6 && ++count === 2 && !console.log('hit');`;
 
-function violationsOf(api: string, call: string, top: string) {
+function violationsOf(api: string, call: string, top: string, fields: Scenario = {}) {
   const clients = `import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);
     ${top}
     export default async (client) => {
@@ -32,6 +32,7 @@ function violationsOf(api: string, call: string, top: string) {
     machines: { api: node('api.cjs', { ready: { port: 80 } }) },
     workload: nodeWorkload(join(project({ 'clients.mjs': clients }), 'clients.mjs')),
     ...stepsClock,
+    ...fields,
   }));
   const { info, trace } = runScenario({ scenario, seed: '1' });
   expect(trace.strings).toContain('hit');
@@ -69,6 +70,24 @@ describe('over HTTP/2, whose client has a timeout', { tags: 'slow' }, () => {
       stream.on('error', () => {}); if (!isHit()) return respond(); ${hit} })`;
     expect(run(server)).toMatchObject(expected);
   });
+});
+
+it.each([
+  ['does nothing', '', hang],
+  ['is slow', 'setTimeout(() => response.end(), 3000)', []],
+])('an HTTP/2 handler that %s, whose connection a fault resets', { tags: 'slow' }, (_, hit, expected) => {
+  const api = `require('http2').createServer((_, response) => { if (!isHit()) return response.end(); ${hit} }).listen(80)`;
+  const call = `const session = require('http2').connect('http://api').on('error', reject);
+    session.request({ ':path': '/items' }).on('error', reject).on('end', () => resolve(session.close())).resume()`;
+  const found = violationsOf(api, call, '', {
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(100);
+      nemesis.clockStep('api', 1e6);
+      yield* nemesis.untilLog('hit');
+      nemesis.resetConnections('c1', 'api');
+    },
+  });
+  expect(found).toMatchObject(expected);
 });
 
 it.each([

@@ -16,7 +16,7 @@ interface Design {
   quorum?: number;
   /** Whether a member counts only peers that receive its own heartbeats too. */
   checksQuorum?: boolean;
-  publishes?: 'role' | 'epoch';
+  publishes?: 'role' | 'epoch' | 'learner';
   /** The response of a member that is not the primary. */
   otherwise?: unknown;
 }
@@ -31,8 +31,13 @@ const store = ({ quorum = 2, checksQuorum = true, publishes, otherwise = refused
       const leads = () => recent(aliveMs)[0] === number && recent(aliveMs).length >= quorum;
       const beat = () => {
         for (const peer of members) if (peer !== number) send(peer, { received: recent(receivedMs) });
-        const role = leads() ? 'leader' : 'follower';
-        if (publishes !== undefined) show({ role, ...(publishes === 'epoch' && { epoch: 1 }) });
+        const role = leads() ? 'leader' : publishes === 'learner' && number === 3 ? 'learner' : 'follower';
+        if (publishes !== undefined)
+          show({
+            role,
+            ...(publishes === 'epoch' && { epoch: 1 }),
+            ...(publishes === 'learner' && { term: 1 }),
+          });
         after(300, beat);
       };
       beat();
@@ -222,6 +227,11 @@ it("names the minority in the headline of etcd's step", () => {
 it('reports a scripted check that it leaves out', () => {
   const infos = checkedWith('down', { quorum: 3 }, { failover: { store: false } });
   expect([idsOf(infos), notesOf(infos)]).toEqual([[], ['majority/no-candidate']]);
+});
+
+it('reports that a group with a learner was not checked', { tags: 'slow' }, () => {
+  const infos = checkedWith('down', { quorum: 3, publishes: 'learner' });
+  expect([idsOf(infos), notesOf(infos)]).toEqual([[], ['majority/unknown-voters']]);
 });
 
 it('tells a script to check a declared group', () => {
