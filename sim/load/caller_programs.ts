@@ -110,7 +110,7 @@ class CallerEvaluation {
     const { target } = this;
     if (typeof target === 'string') return inert;
     const repeat = this.earlier.pop();
-    // What the caller prints about its earlier runs must not change this one.
+    // The caller's output about its earlier runs must not change this one.
     this.loop.isMuted = true;
     if (repeat !== undefined) return repeat();
     const place = this.scenario === undefined && this.isTrial ? placeOfCall(called) : target.place;

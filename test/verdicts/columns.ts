@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import type { JsonTestResults } from 'vitest/node';
-import type { SearchResult } from '../../sim/api/library.ts';
+import type { Run, SearchResult } from '../../sim/api/library.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { project } from '../sim/runtimes/node/project.ts';
 import { canUseJest, jestArgs } from '../support/jest.ts';
@@ -17,6 +17,7 @@ import {
   filesOf,
   type Form,
   type Row,
+  runPathOf,
   scenarioPathOf,
   searchPathOf,
   seedsOf,
@@ -35,6 +36,10 @@ export interface Column {
   /** Returns the cells of the twins, in their order. */
   readonly judge: (twins: readonly Twin[]) => Cell[];
   readonly hasOneSeed?: true;
+  /** Whether it reads the results of an earlier command, of which a usage error leaves none. */
+  readonly readsResults?: true;
+  /** The name of its row in the merge gate (default: any cheap one). */
+  readonly gateRow?: string;
   readonly canRun?: boolean;
 }
 
@@ -50,7 +55,7 @@ function write(twins: readonly Twin[], form: Form, entryPoint?: string, folder =
 }
 
 function runNode(cwd: string, args: readonly string[], variables: Variables = {}) {
-  const env = { ...process.env, DETCD_JOBS: '1', NO_COLOR: '1', ...variables };
+  const env = { ...process.env, DETCD_JOBS: '1', DETCD_REPEAT: undefined, NO_COLOR: '1', ...variables };
   const { status, stdout, stderr } = spawnSync(process.execPath, args, {
     cwd,
     env,
@@ -59,6 +64,11 @@ function runNode(cwd: string, args: readonly string[], variables: Variables = {}
   });
   return { status, output: stdout + stderr };
 }
+
+const thrown = (output: string): Cell => ({
+  outcome: output.includes('UsageError') ? 'usage' : 'error',
+  output,
+});
 
 const rowsOf = (twins: readonly Twin[]): Row[] => twins.map(({ row }) => row);
 const correct = ({ row }: Twin): Twin => ({ row, isBroken: false });
@@ -97,14 +107,17 @@ function runTests(folder: string, runner: Runner, rows: readonly Row[], variable
   const { status, output } = runNode(folder, [...runner.args, ...rows.map(testPathOf)], variables);
   const report: JsonTestResults = JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8'));
   const tests = report.testResults.flatMap(({ assertionResults }) => assertionResults);
-  const cells = rows.map(({ name }): Cell => {
+  const cells = rows.map(({ name, outcome }): Cell => {
     const test = tests.find(({ title }) => title === name);
-    if (test === undefined) return { outcome: 'no test', output: JSON.stringify(report) + output };
+    // A file that does not load has no test.
+    if (test === undefined) return thrown(JSON.stringify(report) + output);
     const summary = new RegExp(`^PASSED +${name}:.*(?:\n .*)*`, 'm').exec(output)?.[0] ?? '';
     if (test.status === 'passed') return { outcome: 'passed', output: summary };
     const error = test.failureMessages?.join('\n') ?? '';
-    const failure = error.startsWith('SimTestError: inconclusive') ? 'inconclusive' : 'failed';
-    return { outcome: error.startsWith('SimTestError') ? failure : 'error', output: error };
+    // A usage error during a run fails its test as a violation does. Only the message differs.
+    const failed = outcome === 'usage' ? outcome : 'failed';
+    const failure = error.startsWith('SimTestError: inconclusive') ? 'inconclusive' : failed;
+    return error.startsWith('SimTestError') ? { outcome: failure, output: error } : thrown(error);
   });
   expect(status, output).toBe(cells.every(({ outcome }) => outcome === 'passed') ? 0 : 1);
   return cells;
@@ -137,19 +150,28 @@ function inResumedTests(twins: readonly Twin[]): Cell[] {
 
 // --- The library
 
-const inSearch =
-  (form: Form): Column['judge'] =>
+const inLibrary =
+  <Result>(form: Form, pathOf: (row: Row) => string, cellOf: (result: Result) => Cell): Column['judge'] =>
   (twins) => {
     const folder = write(twins, form);
-    const program = join(import.meta.dirname, 'testdata/search_each.mjs');
-    const { status, output } = runNode(folder, [program, ...rowsOf(twins).map(searchPathOf)]);
+    const program = join(import.meta.dirname, 'testdata/import_each.mjs');
+    const { status, output } = runNode(folder, [program, ...rowsOf(twins).map(pathOf)]);
     expect(status, output).toBe(0);
-    const searches: SearchResult[] = JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8'));
-    return searches.map(({ verdict, failures, results }) => ({
-      outcome: verdict.outcome,
-      output: JSON.stringify([verdict, failures, results]),
-    }));
+    const results: (Result | string)[] = JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8'));
+    return results.map((result) => (typeof result === 'string' ? thrown(result) : cellOf(result)));
   };
+
+const inSearch = (form: Form): Column['judge'] =>
+  inLibrary(form, searchPathOf, ({ verdict, failures, results }: SearchResult) => ({
+    outcome: verdict.outcome,
+    output: JSON.stringify([verdict, failures, results]),
+  }));
+
+const inRun = (form: Form): Column['judge'] =>
+  inLibrary(form, runPathOf, (result: Run) => ({
+    outcome: result.passed ? 'passed' : result.violations.length > 0 ? 'failed' : 'inconclusive',
+    output: JSON.stringify(result),
+  }));
 
 // --- Commands
 
@@ -211,14 +233,16 @@ export const columns: readonly Column[] = [
   { name: 'Jest, from a file', judge: inRunner(jest, 'file'), canRun: hasJest },
   { name: 'Jest, inline', judge: inRunner(jest, 'inline'), canRun: hasJest },
   { name: 'a test with two jobs', judge: inRunner(nodeTest, 'inline', { DETCD_JOBS: '2' }) },
-  { name: 'a test in shards', judge: inShardedTests },
-  { name: 'a test, resumed after an edit', judge: inResumedTests },
+  { name: 'a test in shards', judge: inShardedTests, readsResults: true },
+  { name: 'a test, resumed after an edit', judge: inResumedTests, readsResults: true },
   { name: 'run, from a file', judge: inCommand('file', run), hasOneSeed: true },
   { name: 'run, inline', judge: inCommand('inline', run), hasOneSeed: true },
   { name: 'swarm, from a file', judge: inCommand('file', swarm) },
   { name: 'swarm, inline', judge: inCommand('inline', swarm) },
   { name: 'a swarm with two jobs', judge: inCommand('file', (...args) => swarm(...args, '--jobs=2')) },
-  { name: 'a swarm in shards', judge: inCommand('file', shardedSwarm) },
-  { name: 'a swarm, resumed', judge: inCommand('file', resumedSwarm) },
-  { name: 'a swarm, resumed after an edit', judge: (twins) => twins.map(inEditedSwarm) },
+  { name: 'a swarm in shards', judge: inCommand('file', shardedSwarm), readsResults: true },
+  { name: 'a swarm, resumed', judge: inCommand('file', resumedSwarm), readsResults: true },
+  { name: 'a swarm, resumed after an edit', judge: (twins) => twins.map(inEditedSwarm), readsResults: true },
+  { name: 'run(), from a file', judge: inRun('file'), hasOneSeed: true, gateRow: 'state-between-runs' },
+  { name: 'run(), inline', judge: inRun('inline'), hasOneSeed: true, gateRow: 'state-between-runs' },
 ];

@@ -1,7 +1,7 @@
 /** The form of a row in the table of verdicts, and the files that are written for it. */
 import * as library from '../../sim/api/library.ts';
 
-/** What the table must have a row for. */
+/** The subjects for which the table must have a row. */
 export const topics = [
   'works without faults',
   'nothing crashes',
@@ -33,8 +33,8 @@ export interface Row {
   readonly name: string;
   readonly covers: readonly (typeof topics)[number][];
   /** The outcome of the broken program. It is `passed` for a bug that only gets a warning. */
-  readonly outcome: 'failed' | 'inconclusive' | 'passed';
-  /** What every column must report for the broken program. A test's shards keep only a violation's id. */
+  readonly outcome: 'failed' | 'inconclusive' | 'usage' | 'passed';
+  /** The text that every column must report for the broken program. A test's shards keep only a violation's id. */
   readonly cause: string | RegExp;
   /** The source of the scenario's fields. The exports of `detcd` need no import. */
   readonly scenario: string;
@@ -42,10 +42,12 @@ export interface Row {
   readonly preamble?: string;
   /** Further files, by their paths from the scenario's. */
   readonly files?: Readonly<Record<string, string>>;
-  /** The seeds that the verdict needs (default: any number). With it, the row has no cell for `detcd run`. */
+  /** The seeds that the verdict needs (default: any number). With it, the row has no cell with one seed. */
   readonly seeds?: number;
   /** False if the machine lacks Go or an engine (default true). */
   readonly canRun?: boolean;
+  /** Whether the merge gate leaves it out (default false). */
+  readonly isExpensive?: boolean;
 }
 
 /** One of the two programs of a row. */
@@ -65,6 +67,9 @@ export const testPathOf = ({ name }: Row): string => `./${name}/${name}.test.mjs
 /** A module whose default export is the result of `search`. */
 export const searchPathOf = ({ name }: Row): string => `./${name}/search.mjs`;
 
+/** A module whose default export is the result of `run`. */
+export const runPathOf = ({ name }: Row): string => `./${name}/run.mjs`;
+
 /** Returns a twin's files, by their paths in the project. `entryPoint` is where `simTest` comes from. */
 export function filesOf({ row, isBroken }: Twin, form: Form, entryPoint = 'detcd'): Record<string, string> {
   const { name, preamble = '', scenario } = row;
@@ -74,13 +79,15 @@ export function filesOf({ row, isBroken }: Twin, form: Form, entryPoint = 'detcd
   const plan = { seeds: seedsOf(row), singleFaults: 0 };
   const options = { ...plan, shrinkAttempts: 0, ...(form === 'file' && { file: './scenario.mjs' }) };
   const searched = form === 'inline' ? 'subject' : JSON.stringify(scenarioPathOf(row));
+  const calling = (entry: string, given: object): string => `import { ${entry} } from 'detcd';
+${form === 'inline' ? inline : ''}export default await ${entry}(${searched}, ${JSON.stringify(given)});`;
   const files = {
     ...Object.fromEntries(Object.entries(row.files ?? {}).map(([path, text]) => [`${name}/${path}`, text])),
     [scenarioPathOf(row)]: `${inline}export default subject;`,
     [testPathOf(row)]: `import { simTest } from '${entryPoint}';
 ${subject}simTest('${name}', ${JSON.stringify(options)}, subject);`,
-    [searchPathOf(row)]: `import { search } from 'detcd';
-${form === 'inline' ? inline : ''}export default await search(${searched}, ${JSON.stringify(plan)});`,
+    [searchPathOf(row)]: calling('search', plan),
+    [runPathOf(row)]: calling('run', {}),
   };
   return Object.fromEntries(
     Object.entries(files).map(([path, text]) => [path, text.replaceAll('BROKEN', String(isBroken))]),

@@ -141,6 +141,70 @@ export const rows: readonly Row[] = [
     scenario: `machines: { ${app} }, ${polling} ${restarting('app')}`,
   },
   {
+    name: 'hangs-behind-a-reset',
+    covers: ['returns to normal', 'node', 'generator'],
+    outcome: 'failed',
+    cause: 'http/no-hang',
+    files: server(
+      `if (Date.now() - startMs < 1e6 || globalThis.hasWaited) return response.end();
+      globalThis.hasWaited = true;
+      console.log('waits');
+      const work = BROKEN ? undefined : setTimeout(() => response.end(), 500);
+      response.on('close', () => clearTimeout(work));`,
+      'const startMs = Date.now();',
+    ),
+    scenario: `machines: { ${app} }, ${polling} clients: 1, durationMs: 1500, recoveryMs: 500, recoverWithinMs: 3000,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(400);
+        nemesis.clockStep('app', 1e6);
+        yield* nemesis.untilLog('waits');
+        nemesis.resetConnections('c1', 'app');
+      },`,
+  },
+  {
+    name: 'test-forgets-to-await',
+    covers: ['works without faults', 'node', 'tests()'],
+    outcome: 'failed',
+    cause: 'tests/pass',
+    files: {
+      ...server(`response.end(BROKEN ? 'wrong' : 'right');`),
+      'app.e2e.mjs': `import assert from 'node:assert';
+        import { test } from 'node:test';
+        test('responds', () => {
+          fetch('http://app/').then((response) => response.text()).then((text) => assert.equal(text, 'right'), () => {});
+        });`,
+    },
+    scenario: `machines: { ${app} }, workload: tests('./app.e2e.mjs'), ${restarting('app')}`,
+  },
+  {
+    name: 'logs-without-a-newline',
+    covers: ['properties hold', 'node'],
+    outcome: 'failed',
+    cause: 'always/intact',
+    files: server(
+      'response.end();',
+      `if (isRestart) process.stdout.write(BROKEN ? 'corrupted' : 'recovered');`,
+    ),
+    scenario: `machines: { ${app} }, ${polling} ${restarting('app')}
+      always: { intact: ({ logs }) => none(logs('corrupted')) },`,
+  },
+  {
+    name: 'imports-in-a-cycle',
+    covers: ['works without faults', 'node'],
+    outcome: 'failed',
+    cause: 'process/no-failure',
+    files: {
+      'app.mjs': `import { createServer } from 'node:http';
+        import './limits.mjs';
+        export const limit = 3;
+        createServer((_, response) => response.end()).listen(80);`,
+      'limits.mjs': `import { limit } from './app.mjs';
+        const read = () => limit;
+        export const own = BROKEN ? read() : read;`,
+    },
+    scenario: `machines: { app: node('./app.mjs', { ready: { port: 80 } }) }, ${polling} ${restarting('app')}`,
+  },
+  {
     name: 'repeats-ids',
     covers: ['properties hold', 'node', 'client program'],
     outcome: 'failed',
@@ -202,6 +266,35 @@ export const rows: readonly Row[] = [
           if ((yield* client.request(1, 'e' + i)).status === 'ok') client.log('added', { entry: 'e' + i });
       },
       check: ({ logs, services }) => none(logs('added').filter(({ entry }) => !services.app[0].program.entries.has(entry))),`,
+  },
+  {
+    name: 'check-without-return',
+    covers: ['tested something', 'callback'],
+    outcome: 'usage',
+    cause: 'drops the result of',
+    scenario: `${booting} ${restarting('app')}
+      check: BROKEN ? ({ logs }) => { logs('booted').length === 0; } : ({ logs }) => logs('booted').length > 0,`,
+  },
+  {
+    name: 'check-with-async-code',
+    covers: ['tested something', 'callback'],
+    outcome: 'usage',
+    cause: 'nothing awaits this async code',
+    preamble: `import assert from 'node:assert';`,
+    scenario: `${booting} ${restarting('app')}
+      check({ logs }) { logs('booted').forEach(async ({ machine }) => assert.equal(machine === 'other', BROKEN)); },`,
+  },
+  {
+    name: 'invariant-sorts-a-response',
+    covers: ['properties hold', 'callback', 'generator'],
+    outcome: 'usage',
+    cause: 'sort() on recorded data',
+    scenario: `machines: { app: callback(() => ({ onRequest: (_, respond) => respond([2, 1]) }), { count: 1 }) },
+      ${restarting('app')}
+      *workload(client) { for (;; yield* client.sleep(100)) yield* client.request(1, 'read'); },
+      always: {
+        short: ({ history }) => history().every(({ response }) => !response || (BROKEN ? response : [...response]).sort().length === 2),
+      },`,
   },
   {
     name: 'misspelt-topic',
@@ -473,6 +566,31 @@ export const rows: readonly Row[] = [
         nemesis.resume('c1');
       },
       check: ({ services }) => 'lock' in services.etcd.keys() || services.etcd.keys().data === 'old',`,
+  },
+  {
+    name: 'known-issue-loses-data',
+    covers: ['tested something', 'go', 'generator'],
+    outcome: 'inconclusive',
+    cause: 'etcd-22498',
+    canRun: hasGo,
+    isExpensive: true,
+    scenario: `machines: {
+        etcd: etcd({ version: '3.6', triggeredFaults: false, snapshotCount: 10, catchUpEntries: 2, releaseDelayAfterSnapshotMs: 0 }),
+      },
+      clients: 1, durationMs: 2500,
+      *workload(client) {
+        for (let i = 0; i < 15; i++, yield* client.sleep(100)) yield* client.etcd.put('k' + i, 'v', { endpoint: 1 });
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.moveLeader(1);
+        nemesis.partition([2], nemesis.peers(2));
+        nemesis.flood(nemesis.leader(), 50);
+        yield* nemesis.sleep(700);
+        nemesis.resetConnections([2], nemesis.peers(2));
+        nemesis.heal();
+        yield* nemesis.untilBoundary({ machine: 2, kind: 'log', text: 'closed old backend file' });
+        yield* nemesis.bounce(2, 50, BROKEN ? 'drop' : 'keep');
+      },`,
   },
   {
     name: 'redis-without-persistence',

@@ -2,7 +2,7 @@
  * The table of verdicts: each row (rows.ts) gets the same verdict in every column (columns.ts), and its correct
  * twin passes. A cell is a test called `COLUMN > ROW`, so a name pattern selects a row or a column.
  *
- * The merge gate has all rows of the first column, and one row of each other column. The long tier has all cells.
+ * The merge gate has the first column's cheap rows, and one row of each other column. The long tier has all cells.
  */
 import { describe, expect, it } from 'vitest';
 import { type Cell, type Column, columns } from './columns.ts';
@@ -21,12 +21,15 @@ const reportOf = ({ output }: Cell): string => output.replaceAll(/\s+/g, ' ');
 
 for (const [index, column] of columns.entries())
   describe.runIf(column.canRun !== false)(column.name, () => {
-    const own = rows.filter(({ seeds }) => seeds === undefined || !column.hasOneSeed);
+    const own = rows
+      .filter(({ seeds }) => seeds === undefined || !column.hasOneSeed)
+      .filter(({ outcome }) => outcome !== 'usage' || !column.readsResults);
     const cheap = own.filter(({ covers }) => covers.includes('callback'));
+    const gateRow = column.gateRow ?? cheap[index % cheap.length]?.name;
     let judged: ReturnType<typeof judgeRows> | undefined;
 
     for (const row of own) {
-      const isInGate = index === 0 || row === cheap[index % cheap.length];
+      const isInGate = index === 0 ? !row.isExpensive : row.name === gateRow;
       // The first test of a column waits for all of its processes, each of which has a timeout.
       it.runIf(row.canRun !== false)(
         row.name,

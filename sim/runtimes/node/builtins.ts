@@ -53,7 +53,7 @@ export function readOnlyBuiltinOf(process: NodeProcess, specifier: string): obje
   });
 }
 
-/** By module: the functions that a later release of Node has added, which nobody has checked. */
+/** By module: the functions that a later release of Node has added, and that the allowlist lacks. */
 const unlistedFunctions = new Map<string, readonly string[]>();
 
 /** Replaces the functions in a module's `exports` that javascript/builtin_exports.ts does not list. */
