@@ -66,6 +66,12 @@ const targets: Record<string, Target> = {
     ],
     build: () => bundle(viewerConfig).then(() => bundle(viewerConfig, 'docs')),
   },
+  element: {
+    label: 'the element <detcd-run>',
+    sources: [...simulator, 'viz', ...licensing],
+    outputs: ['dist/element', 'dist/bundled/element'],
+    build: () => bundle(viewerConfig, 'element'),
+  },
   fleet: {
     label: 'the fleet',
     sources: ['fleet'],
@@ -80,12 +86,12 @@ const targets: Record<string, Target> = {
   },
   sbom: {
     label: 'the list of bundled packages',
-    needs: ['program', 'viewer'],
+    needs: ['program', 'viewer', 'element'],
     sources: [...program.sources, 'viz'],
     outputs: ['dist/sbom.cdx.json'],
-    build: () => writeSbom(['program', 'report', 'viewer']),
+    build: () => writeSbom(['program', 'report', 'viewer', 'element']),
   },
-  package: { needs: ['program', 'viewer', 'types', 'sbom'] },
+  package: { needs: ['program', 'viewer', 'element', 'types', 'sbom'] },
   bench: {
     label: 'the benchmark',
     needs: ['program', 'viewer'],

@@ -13,7 +13,7 @@ const { parseCLI } = await import('vitest/node');
 // With `--help`, parsing would print the help a second time.
 const { filter, options } = parseCLI(['vitest', ...args.filter((arg) => !/^(?:-h|--help)$/.test(arg))]);
 // No quick test needs the whole viewer. A named file that does need it builds it on demand.
-if (options.config || options.tagsFilter) await build('viewer');
+if (options.config || options.tagsFilter) await build('viewer', 'element');
 // The tier is selected only here: `runIf` would override a tag's `skip`. Several filters must all match.
 if (!options.config) args.push('--tagsFilter=!long');
 if (!options.config && !options.tagsFilter && filter.length === 0 && !options.testNamePattern)

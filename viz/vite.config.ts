@@ -1,7 +1,7 @@
 /**
  * Builds the viewer: index.html and its assets. `--mode standalone` instead builds standalone.html, which has
  * its script and styles inlined, a placeholder for a trace, and no simulator. `--mode docs` builds
- * docs.js and docs.css, which the pages of the docs load.
+ * docs.js and docs.css, which the pages of the docs load. `--mode element` builds `<detcd-run>`.
  *
  * standalone.html contains `tracePlaceholder` exactly once. `detcd run` replaces it with the base64 of a
  * trace file, gzipped or not. The result opens from file:// without network requests. Base64 has no '$' or
@@ -197,4 +197,51 @@ const docs: UserConfig = {
   },
 };
 
-export default defineConfig(({ mode }) => ({ standalone, docs })[mode] ?? viewer);
+/** A Vite plugin that adds the element's types. detcd-run.js is passed on by itself, so it gets the licences. */
+const elementFiles: Plugin = {
+  name: 'detcd-element-files',
+  generateBundle: {
+    order: 'post',
+    handler(_, { 'detcd-run.js': script, 'LICENSES.md': licenses }) {
+      if (script?.type === 'chunk' && licenses?.type === 'asset')
+        script.code += `/*\n${String(licenses.source).replaceAll('*/', '*')}*/\n`;
+      const source = readFileSync(new URL('element/api.d.ts', import.meta.url));
+      this.emitFile({ type: 'asset', fileName: 'element.d.ts', source });
+    },
+  },
+};
+
+/** `detcd/element` loads the stage and the steps when they are shown. detcd-run.js has all views in one script. */
+const element: UserConfig = {
+  ...common,
+  plugins: [catalogues(), licenseTexts, recordPackages('element'), elementFiles],
+  build: {
+    ...output,
+    outDir: '../dist/element',
+    license: { fileName: 'LICENSES.md' },
+    lib: { entry: 'element/main.ts' },
+    rolldownOptions: {
+      checks: { pluginTimings: false },
+      // d3's index registers its transitions, which the element does not use.
+      treeshake: { moduleSideEffects: [{ test: /node_modules[\\/]d3/, sideEffects: false }] },
+      output: [
+        {
+          format: 'es',
+          minify: true,
+          entryFileNames: 'element.js',
+          chunkFileNames: '[name].js',
+          codeSplitting: { groups: [{ name: 'timeline', tags: ['$initial'] }] },
+        },
+        {
+          format: 'iife',
+          name: 'detcdRun',
+          minify: true,
+          entryFileNames: 'detcd-run.js',
+          codeSplitting: false,
+        },
+      ],
+    },
+  },
+};
+
+export default defineConfig(({ mode }) => ({ standalone, docs, element })[mode] ?? viewer);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { importsOf, sources } from './sources.ts';
 
 /** The viewer's layers, lowest first. The worker is not a layer: it runs scenarios in another thread. */
-const layers = ['model', 'drawing', 'panels', 'results', 'debugger', 'live', 'lessons', 'page'];
+const layers = ['model', 'drawing', 'panels', 'element', 'results', 'debugger', 'live', 'lessons', 'page'];
 const layerOf = (path: string): number => layers.indexOf(/^viz\/(\w+)\//.exec(path)?.[1] ?? '');
 
 describe('the viewer', () => {

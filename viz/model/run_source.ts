@@ -144,18 +144,6 @@ function embeddedBytes(page: PageTexts, id: string): Uint8Array<ArrayBuffer> | n
   return bytes;
 }
 
-/** Fetches a trace, relative to the viewer's URL. Throws an Error with a user-facing message. */
-export async function fetchTrace(url: string): Promise<Uint8Array> {
-  let response: Response;
-  try {
-    response = await fetch(new URL(url, location.href));
-  } catch {
-    throw new Error(t`expected a file at this address, but it could not be reached`);
-  }
-  if (!response.ok) throw new Error(t`expected a file at this address, found HTTP status ${response.status}`);
-  return new Uint8Array(await response.arrayBuffer());
-}
-
 type WorkerClass = new () => Worker;
 
 // Import the simulator worker. The standalone viewer has to work offline, so its build replaces the worker
@@ -229,3 +217,5 @@ export function startWorker(): Worker {
 export async function isResults(file: Blob): Promise<boolean> {
   return /^\{\s*"kind": ?"detcd (?:swarm|fleet)"/.test(await file.slice(0, 32).text());
 }
+
+export { fetchTrace } from './fetch_trace.ts';

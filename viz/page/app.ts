@@ -11,10 +11,10 @@ import type { Progress } from '../model/load_protocol.ts';
 import { prepareReading, readRunFile } from '../model/read_run_file.ts';
 import { takeToken } from '../model/replay_client.ts';
 import { type DebuggerDock, debuggerFor } from '../debugger/dock.ts';
+import { fetchTrace } from '../model/fetch_trace.ts';
 import type { RunModel } from '../model/run_model.ts';
 import {
   embeddedResults,
-  fetchTrace,
   isResults,
   linkParams,
   runLive,
@@ -27,7 +27,8 @@ import { reportPage } from './report_page.ts';
 import { testRunPage } from './test_run_page.ts';
 import { showRefusals } from './address_notice.ts';
 import { chooseLanguage, followPreferences } from './preferences.ts';
-import { isReportLink, runNames, runOfLink, switchNames, viewParams } from './link.ts';
+import { shareView } from './run_address.ts';
+import { isFigureLink, isReportLink, runNames, runOfLink, switchNames, viewParams } from './link.ts';
 import type { SectionHost, SectionRouter } from './section_router.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
 import type { LoadFailure } from './start_page.ts';
@@ -307,15 +308,25 @@ class App {
   }
 
   private display(model: RunModel): void {
+    if (isFigureLink(new URL(location.href))) return void this.displayFigure(model);
     if (!showsReport(model)) return void this.displayTimeline(model);
     this.enter(model);
     const { explanation } = model.info;
+    const share = (): void => void shareView(this.workspace, model, this.root);
     const { element, view } =
       explanation === undefined || isTestRun(model.info)
         ? testRunPage(model, this.theme, this.dock)
-        : reportPage(model, explanation, this.theme, this.dock);
+        : reportPage(model, explanation, this.theme, this.dock, share);
     replaceChildren(this.root, element);
     pageAddress.bind(view);
+    this.refuseUnused(model);
+  }
+
+  private async displayFigure(model: RunModel): Promise<void> {
+    this.enter(model);
+    const { embeddedPage } = await import('./embedded_page.ts');
+    if (this.model !== model) return;
+    replaceChildren(this.root, embeddedPage(model));
     this.refuseUnused(model);
   }
 

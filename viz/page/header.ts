@@ -16,6 +16,7 @@ interface HeaderActions {
   readonly forks: () => void;
   readonly exporting: () => void;
   readonly copyLink: () => void;
+  readonly share: () => void;
 }
 
 /** Renders the scenario's name and description, the run's seed and verdict, and the toolbar. */
@@ -51,6 +52,7 @@ function toolMenu(actions: HeaderActions): HTMLElement[] {
     [t`Compare with another trace`, 'D', actions.compare],
     [t`Runs and forks`, 'R', actions.forks],
     [t`Copy a link to this view`, 'L', actions.copyLink],
+    [t`Share: a link, or a figure for your page`, undefined, actions.share],
     [t`Open another trace`, 'O', actions.open],
     [t`Save a picture, the trace or a page`, 'X', actions.exporting],
     [t`Keys and legend`, '?', actions.help],
@@ -72,7 +74,7 @@ function toolMenu(actions: HeaderActions): HTMLElement[] {
       'button',
       { type: 'button', 'aria-keyshortcuts': key, autofocus: at === 0, onclick },
       label,
-      h('kbd', { 'aria-hidden': 'true' }, key),
+      key && h('kbd', { 'aria-hidden': 'true' }, key),
     );
   });
   menu.append(...items);

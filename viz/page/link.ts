@@ -29,12 +29,12 @@ export const specNames = [
 ];
 
 /** The switches of a run's view. */
-export const switchNames = ['stage', 'embed', 'internals', 'report'];
+export const switchNames = ['stage', 'internals', 'report'];
 
 /** Returns the parameters that the page of a run reads, besides those of a lesson's place. */
 export function runNames(address: URL): string[] {
   const params = linkParams(address);
-  const common = [...viewNames, ...reportNames, ...switchNames, 'cmp', 'bug'];
+  const common = [...viewNames, ...reportNames, ...switchNames, 'embed', 'cmp', 'bug'];
   if (params.has('lesson')) return [...common, 't', 'lesson', 'shown'];
   const recorded = ['file', 'trace'].find((name) => params.has(name));
   if (recorded !== undefined) return [...common, 't', ...originNames, recorded];
@@ -65,6 +65,17 @@ const timelineNames = [...viewNames, 'cmp', 'stage', 'embed', 'lesson', 'bug'];
 export function isReportLink(address: URL): boolean {
   const params = linkParams(address);
   return params.has('report') || ![...timelineNames, 'scenario', 'live'].some((name) => params.has(name));
+}
+
+/** In a lower frame, the bars of a run's page would leave no room for its lanes. */
+const framedHeightMin = 560;
+
+/** Whether to show a run as one figure. A lesson, a challenge and a live run need the viewer's own stage. */
+export function isFigureLink(address: URL): boolean {
+  const params = linkParams(address);
+  if (['lesson', 'challenge', 'live'].some((name) => params.has(name))) return false;
+  // A hidden frame has no size yet.
+  return params.has('embed') || (self !== top && innerHeight > 0 && innerHeight < framedHeightMin);
 }
 
 /** Returns the parameters of a URL's fragment, without those of the report and the timeline. */
@@ -155,7 +166,7 @@ function hopsOf(text: string): number | undefined {
 }
 
 /** Reads `from` and `to`. Without one of them, the window reaches that end of the run. */
-function linkedWindow(values: AddressValues, durationNs: number): TimeWindow | null {
+export function linkedWindow(values: AddressValues, durationNs: number): TimeWindow | null {
   const fromNs = values.timeNs('from', durationNs);
   const startNs = fromNs ?? 0;
   // A window may extend beyond the run. It then shows the run up to its end.

@@ -7,7 +7,6 @@
  *
  * Its links to the timeline are ordinary links, so the browser's Back button returns to the report.
  */
-import { verbatim } from '../../sim/base/message.ts';
 import { summaryOf } from '../../sim/trace/summary/summary.ts';
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
 import type { VerdictName } from '../../sim/trace/run_info.ts';
@@ -16,8 +15,6 @@ import { button, h, replaceChildren } from '../drawing/dom.ts';
 import { type TimeWindow, windowAround } from '../drawing/frame.ts';
 import type { Theme } from '../drawing/theme.ts';
 import { type AddressedView, pageAddress } from '../model/address.ts';
-import { describeRole, describeTerm } from '../model/describe_event.ts';
-import { Role, spanAt } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import { languageSwitch, logo } from './header.ts';
@@ -26,7 +23,7 @@ import { faultSummary } from '../report/fault_summary.ts';
 import { figureOf } from '../report/figures.ts';
 import { findingsSection } from '../report/findings.ts';
 import { reportHeadline } from '../report/report_headline.ts';
-import { firstSelection, windowOfSteps } from '../report/rows.ts';
+import { diagramOf, firstSelection, statesAtViolation, windowOfSteps } from '../report/rows.ts';
 import { SequenceDiagram } from '../report/sequence_diagram.ts';
 import { stepDetails } from '../report/step_details.ts';
 import { builtInProfiles } from '../../sim/services/profiles.ts';
@@ -40,9 +37,10 @@ export function reportPage(
   explained: Explanation,
   theme: Theme,
   dock: DebuggerDock | null,
+  share: () => void,
 ): { readonly element: HTMLElement; readonly view: AddressedView } {
   const { failure } = summaryOf(model.info, builtInProfiles);
-  const explanation = failure?.message === undefined ? withoutMessageRow(explained) : explained;
+  const explanation = diagramOf(explained, failure);
   const fitted = windowOfSteps(explanation, model);
   const addressOf = (event: number, around = fitted): string => {
     const eventNs = model.trace.timesNs[event] ?? fitted.startNs;
@@ -107,7 +105,7 @@ export function reportPage(
   const element = h(
     'div',
     { class: 'report' },
-    reportTop({ outcome: 'failed', name: explanation.test, seed: explanation.seed }, fitted, theme),
+    reportTop({ outcome: 'failed', name: explanation.test, seed: explanation.seed }, fitted, theme, share),
     h('main', {}, failure ? reportHeadline(model.info, failure) : null, findings, diagram.element, side),
     dock?.element,
   );
@@ -119,6 +117,7 @@ export function reportTop(
   { outcome, name, seed }: { readonly outcome: VerdictName; readonly name: string; readonly seed: string },
   window: TimeWindow,
   theme: Theme,
+  share?: () => void,
 ): HTMLElement {
   const label = { failed: t`Failed`, passed: t`passed`, inconclusive: t`inconclusive` }[outcome];
   return h(
@@ -132,26 +131,9 @@ export function reportTop(
       'div',
       { class: 'buttons' },
       h('a', { class: 'to-timeline', href: timelineLink(new URL(location.href), window) }, t`Full timeline`),
+      share && button(t`Share`, t`Share the steps: a link, or a figure for your page`, share),
       languageSwitch(),
       button('\u25d0', t`Light or dark`, () => theme.toggle()),
     ),
   );
-}
-
-/** Describes the role of each column's machine when the violation occurred, or '' if it has none. */
-function statesAtViolation(model: RunModel, { columns, violation }: Explanation): string[] {
-  return columns.map(({ lanes: [lane = -1, ...others] }) => {
-    const span = spanAt(model.lives.get(lane)?.roles ?? [], Math.min(violation.atNs, model.durationNs - 1));
-    if (others.length > 0 || span === undefined || span.role === Role.none) return '';
-    return [describeRole(span), describeTerm(model, lane, span.term)]
-      .filter((part) => part !== '')
-      .join(', ');
-  });
-}
-
-/** Labels the violation's row with its property, for a report whose top has the message already. */
-function withoutMessageRow(explanation: Explanation): Explanation {
-  const label = verbatim(explanation.violation.id);
-  const steps = explanation.steps.map((step) => (step.kind === 'violation' ? { ...step, label } : step));
-  return { ...explanation, steps };
 }

@@ -5,12 +5,13 @@ import { hasStage } from '../drawing/stage_position.ts';
 import type { Theme } from '../drawing/theme.ts';
 import type { Workspace } from '../live/workspace.ts';
 import { type AddressedView, hasView, pageAddress, withParams } from '../model/address.ts';
+import type { RunModel } from '../model/run_model.ts';
 import { linkParams, sourceOf } from '../model/run_source.ts';
-import { t } from '../model/text.ts';
+import { reasonOf, t } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
 import type { SearchBar } from '../panels/search.ts';
 import type { Stage } from '../panels/stage.ts';
-import { restoreView, viewParams } from './link.ts';
+import { reportLink, restoreView, viewParams } from './link.ts';
 
 /** The parts of a run's page whose state is in the address. */
 interface AddressedParts {
@@ -89,10 +90,37 @@ export async function runAddress(workspace: Workspace): Promise<URL | null> {
   return isLocalFile && sourceOf(address, document).kind === 'embedded' ? null : address;
 }
 
+/** Opens the share dialog for a session's timeline, or for the steps of a run's report. */
+export async function shareView(
+  workspace: Workspace,
+  shown: Session | RunModel,
+  place: Element,
+): Promise<void> {
+  try {
+    const [{ openSharing }, address] = await Promise.all([
+      import('../panels/share.ts'),
+      runAddress(workspace),
+    ]);
+    if ('model' in shown) {
+      const { model, live: isLive, window: period, playheadNs } = shown;
+      const link = address && withParams(address, viewParams(shown)).href;
+      openSharing(
+        { model, isLive, view: 'timeline', period, atNs: playheadNs < 0 ? undefined : playheadNs, link },
+        place,
+      );
+    } else {
+      const link = address && new URL(reportLink(address), address).href;
+      openSharing({ model: shown, isLive: false, view: 'steps', link }, place);
+    }
+  } catch (error) {
+    showNote(t`It cannot be shared: ${reasonOf(error)}`, 'refused');
+  }
+}
+
 /** Briefly shows a note. It is hidden from screen readers, which get a separate announcement. */
 function showNote(text: string, kind: 'done' | 'refused'): void {
   const note = h('p', { class: `copied ${kind}`, 'aria-hidden': 'true' }, text);
-  document.querySelector('.run')?.append(note);
+  document.querySelector('.run, .report')?.append(note);
   setTimeout(() => note.remove(), kind === 'done' ? 2500 : 8000);
 }
 

@@ -32,7 +32,7 @@ import { attachKeys, adjacentEvent } from './commands.ts';
 import { header } from './header.ts';
 import { legend } from '../panels/legend.ts';
 import { reportLink } from './link.ts';
-import { copyLink, runAddress, runView } from './run_address.ts';
+import { copyLink, runAddress, runView, shareView } from './run_address.ts';
 
 /** A handle to the displayed run. */
 export interface OpenRun {
@@ -84,6 +84,10 @@ export function openRun(
   const actions = {
     compare: () => (compare.comparing ? compare.toggle() : controls.compareOr(() => compare.toggle())),
     copyLink: copy,
+    share: () =>
+      position.atNs === null
+        ? void shareView(workspace, session, dialogs)
+        : stage((made) => void made.share()),
     controls,
     toggleLive: () => {
       if (isLiveOnStage()) stage((made) => made.togglePlayback());

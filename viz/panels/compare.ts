@@ -10,7 +10,7 @@ import { Timeline } from '../drawing/timeline.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { fetchTrace } from '../model/run_source.ts';
+import { fetchTrace } from '../model/fetch_trace.ts';
 import { reasonOf, t } from '../model/text.ts';
 import type { ColumnTrace } from '../model/trace.ts';
 import { Inspector } from './inspector.ts';

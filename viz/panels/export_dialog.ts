@@ -144,13 +144,13 @@ function sizeText(bytes: number): string {
 }
 
 /** Returns a name such as "leader-isolated-seed-7.svg". */
-function fileName({ info }: RunModel, ending: string): string {
+export function fileName({ info }: RunModel, ending: string): string {
   const text = `${info.scenario}-seed-${info.seed}`.replaceAll(/[^\w.-]+/g, '-');
   return `${text}${ending}`;
 }
 
 /** Returns the gzipped trace file, in the format that the CLI writes. */
-async function traceBlob(model: RunModel): Promise<Blob> {
+export async function traceBlob(model: RunModel): Promise<Blob> {
   await yieldToBrowser();
   return gzipped([encodeRunFile(model)]);
 }

@@ -7,7 +7,7 @@
  *
  * A live run is simulated only up to the moment shown, so that an action there replays nothing. In a lesson,
  * playback stops at each question, and two runs may be shown side by side. The URL can set the initial time
- * (`t`, in ns) and hide everything except the stage (`embed`).
+ * (`t`, in ns). With `embed`, a lesson, a challenge or a live run shows only the stage.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
@@ -378,22 +378,28 @@ export class Stage {
     this.session.showTable(true);
   }
 
-  private async share(): Promise<void> {
+  /** Opens the share dialog for the moment shown. */
+  async share(): Promise<void> {
     this.play(false);
     const { model, plain, endNs } = this;
     const [atNs, speed] = [Math.ceil(this.atNs), Number(this.speed.value)];
     try {
-      const [{ openSharing }, address] = await Promise.all([import('./stage_share.ts'), this.host.address()]);
+      const [{ openSharing }, { stageFiles }, address] = await Promise.all([
+        import('./share.ts'),
+        import('./stage_share.ts'),
+        this.host.address(),
+      ]);
       const animation = {
         model,
         viewAt: (ns: number) => this.viewAt(ns),
         atNs,
         endNs,
-        link: address === null ? null : this.linkTo(address, atNs),
         newsAt: (ns: number) => this.headlineAt(ns),
         after: (ns: number, elapsedMs: number) => advancePlayback(model, ns, elapsedMs * speed, plain),
       };
-      openSharing(animation, this.element);
+      const link = address === null ? null : this.linkTo(address, atNs);
+      const extras = (status: HTMLElement): HTMLElement[] => stageFiles(animation, status);
+      openSharing({ model, isLive: this.session.live, view: 'stage', atNs, link, extras }, this.element);
     } catch (error) {
       this.news.textContent = t`It cannot be shared: ${reasonOf(error)}`;
     }

@@ -1,14 +1,13 @@
 /**
- * Shares the cluster animation (the stage) as a link, QR code, iframe, image or GIF. Everything is generated
+ * Saves the cluster animation (the stage) as an image or a GIF, from the share dialog. Everything is generated
  * in the browser. Loaded on first use.
  *
  * A GIF has only 256 colours, so its palette holds the theme's colours and their antialiased blends. A GIF
  * also has no motion compression, so each frame holds only the rectangle that changed, with unchanged pixels
  * transparent.
  */
-import { generate } from 'lean-qr/nano';
 import { GifWriter } from 'omggif';
-import { button, download, h, replaceChildren, svg } from '../drawing/dom.ts';
+import { button, download, h, svg } from '../drawing/dom.ts';
 import { Ring, type RingView } from '../drawing/ring.ts';
 import { inkOn, type Palette, type Rgb, rgbOf } from '../drawing/theme.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -22,85 +21,17 @@ export interface SharedAnimation {
   readonly atNs: number;
   /** The latest virtual time that a shared picture or clip may show. */
   readonly endNs: number;
-  /** A URL that reproduces the run at this time, or null if there is none. */
-  readonly link: string | null;
   readonly newsAt: (atNs: number) => string;
   /** Returns the playback position after `elapsedMs` of wall time. */
   readonly after: (atNs: number, elapsedMs: number) => number;
-}
-
-/** Opens the share dialog, which removes itself when closed. */
-export function openSharing(animation: SharedAnimation, place: HTMLElement): void {
-  const status = h('p', { class: 'share-status', role: 'status' });
-  const dialog = h(
-    'dialog',
-    { class: 'help share', 'aria-labelledby': 'share-title', onclose: () => dialog.remove() },
-    h(
-      'div',
-      { class: 'head-line' },
-      h('h2', { id: 'share-title' }, t`Share this moment`),
-      button('\u00d7', t`Close`, () => dialog.close(), 'close'),
-    ),
-    animation.link === null
-      ? h('p', {}, t`This run came from a file and cannot be reproduced here, so it has no link.`)
-      : links(animation.link, status),
-    ...files(animation, status),
-    status,
-  );
-  place.append(dialog);
-  dialog.showModal();
-}
-
-// --- Sharing as a link, an iframe or a QR code
-
-function links(link: string, status: HTMLElement): HTMLElement {
-  const frame = `<iframe src="${link.replaceAll('&', '&amp;')}&amp;embed" width="${width}" height="${height}" title="detcd" style="border:0"></iframe>`;
-  const line = (name: string, value: string): HTMLElement => {
-    const field = h('input', { type: 'text', readonly: true, value });
-    const copy = async (): Promise<void> => {
-      field.select();
-      try {
-        await navigator.clipboard.writeText(value);
-        replaceChildren(status, h('b', {}, t`\u2713 Copied`), t` the ${name.toLowerCase()}`);
-      } catch {
-        status.textContent = t`The browser blocked clipboard access. The text is selected: copy it yourself.`;
-      }
-    };
-    const copier = button(t`Copy`, t`Copy the ${name.toLowerCase()}`, () => void copy());
-    return h('div', { class: 'share-line' }, h('label', {}, name, field), copier);
-  };
-  const lines = h('div', {}, line(t`Link`, link), line(t`Frame for a slide or a page`, frame));
-  const { protocol, hostname } = new URL(link);
-  if (protocol !== 'file:' && !/^(?:localhost|127\.[\d.]+|\[::1\])$/.test(hostname))
-    return h('div', { class: 'share-links' }, qrCode(link), lines);
-  const advice = t`This link works only on this computer. For a QR code that phones on your network can open, start the viewer with \`detcd view --host\`.`;
-  lines.append(h('p', { class: 'share-local' }, advice));
-  return h('div', { class: 'share-links' }, lines);
-}
-
-/** Draws a QR code with its required quiet zone. It is black on white in every theme. */
-function qrCode(link: string): Element {
-  try {
-    const code = generate(link);
-    let path = '';
-    for (let y = 0; y < code.size; y++)
-      for (let x = 0; x < code.size; x++) if (code.get(x, y)) path += `M${x} ${y}h1v1h-1z`;
-    const viewBox = `-4 -4 ${code.size + 8} ${code.size + 8}`;
-    return svg(
-      'svg',
-      { viewBox, role: 'img', 'aria-label': t`The link as a QR code` },
-      svg('path', { d: path }),
-    );
-  } catch {
-    return h('p', { class: 'quiet' }, t`The link is too long for a QR code.`);
-  }
 }
 
 // --- Saving as a picture or a clip
 
 const usualClipNs = 3e9;
 
-function files(animation: SharedAnimation, status: HTMLElement): HTMLElement[] {
+/** Renders the share dialog's lines for pictures and clips. */
+export function stageFiles(animation: SharedAnimation, status: HTMLElement): HTMLElement[] {
   const { info } = animation.model;
   const showStatus = (message: string): void => void (status.textContent = message);
   const saver = (kind: string, make: () => Blob | Promise<Blob>): HTMLElement => {

@@ -11,8 +11,12 @@
  *                     unlock               lock            lock
  *     lock            lock
  */
+import { verbatim } from '../../sim/base/message.ts';
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
+import type { FailureSummary } from '../../sim/trace/summary/summary.ts';
 import { type TimeWindow, windowAround } from '../drawing/frame.ts';
+import { describeRole, describeTerm } from '../model/describe_event.ts';
+import { Role, spanAt } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
 
 /** One row of the diagram. It has a step of at least one run. */
@@ -81,4 +85,23 @@ export function windowOfSteps({ steps, violation, experiments }: Explanation, mo
   const { faultsEndNs } = model.metrics;
   const limitNs = violation.kind === 'liveness' && startNs < faultsEndNs ? faultsEndNs : endNs;
   return windowAround(startNs, Math.min(endNs, limitNs), model.durationNs, windowNsMin);
+}
+
+/** Describes the role of each column's machine when the violation occurred, or '' if it has none. */
+export function statesAtViolation(model: RunModel, { columns, violation }: Explanation): string[] {
+  return columns.map(({ lanes: [lane = -1, ...others] }) => {
+    const span = spanAt(model.lives.get(lane)?.roles ?? [], Math.min(violation.atNs, model.durationNs - 1));
+    if (others.length > 0 || span === undefined || span.role === Role.none) return '';
+    return [describeRole(span), describeTerm(model, lane, span.term)]
+      .filter((part) => part !== '')
+      .join(', ');
+  });
+}
+
+/** Returns the explanation to draw below a headline. If that is the message, the last row has only the property. */
+export function diagramOf(explanation: Explanation, failure: FailureSummary | undefined): Explanation {
+  if (failure?.message !== undefined) return explanation;
+  const label = verbatim(explanation.violation.id);
+  const steps = explanation.steps.map((step) => (step.kind === 'violation' ? { ...step, label } : step));
+  return { ...explanation, steps };
 }

@@ -111,6 +111,30 @@ export class SequenceDiagram {
     }
   }
 
+  /**
+   * Marks a step of the failing run, dims the later rows, and scrolls to it without moving the page. Without a
+   * step, it shows them all alike.
+   */
+  advanceTo(current: Step | undefined): void {
+    const [first] = this.explanation.steps;
+    if (first !== undefined) this.mark(current ?? first);
+    const button = current && this.buttons.get(current);
+    let isToCome = false;
+    for (const row of this.body.querySelectorAll('li')) {
+      row.classList.toggle('is-to-come', isToCome);
+      isToCome ||= row === button?.parentElement;
+    }
+    if (button === undefined) {
+      for (const each of this.buttons.values()) each.ariaCurrent = null;
+      return;
+    }
+    const { offsetTop, offsetHeight } = button.parentElement as HTMLElement;
+    const { scrollTop, clientHeight } = this.element;
+    // The sticky heading covers as much of the viewport as it has pushed the rows down.
+    const lowest = this.body.offsetTop + offsetTop + offsetHeight - clientHeight;
+    this.element.scrollTop = Math.min(offsetTop, Math.max(lowest, scrollTop));
+  }
+
   /** Selects and focuses a step, as if the user had clicked it. */
   choose(step: Step): void {
     const button = this.buttons.get(step);

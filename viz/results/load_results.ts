@@ -1,6 +1,7 @@
 /** Loads the data of the results page. A web worker adds up a swarm's files, as `detcd view` does. */
 import type { FleetResults, Results } from '../../sim/trace/summary/results.ts';
-import { callWorker, fetchTrace } from '../model/run_source.ts';
+import { fetchTrace } from '../model/fetch_trace.ts';
+import { callWorker } from '../model/run_source.ts';
 
 /** The page's data, with the URL to which its paths are relative. That is null for a local file. */
 export interface LoadedResults {
