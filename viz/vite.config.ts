@@ -197,7 +197,10 @@ const docs: UserConfig = {
   },
 };
 
-/** A Vite plugin that adds the element's types. detcd-run.js is passed on by itself, so it gets the licences. */
+/**
+ * A Vite plugin that adds the types of the element. api.ts has only declarations, so it is copied as it is.
+ * detcd-run.js is passed on by itself, so it carries the licences of its code.
+ */
 const elementFiles: Plugin = {
   name: 'detcd-element-files',
   generateBundle: {
@@ -205,7 +208,7 @@ const elementFiles: Plugin = {
     handler(_, { 'detcd-run.js': script, 'LICENSES.md': licenses }) {
       if (script?.type === 'chunk' && licenses?.type === 'asset')
         script.code += `/*\n${String(licenses.source).replaceAll('*/', '*')}*/\n`;
-      const source = readFileSync(new URL('element/api.d.ts', import.meta.url));
+      const source = readFileSync(new URL('element/api.ts', import.meta.url));
       this.emitFile({ type: 'asset', fileName: 'element.d.ts', source });
     },
   },

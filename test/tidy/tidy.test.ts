@@ -222,7 +222,8 @@ describe('layering', () => {
         .filter((target) => {
           if (target.startsWith('test/')) return !isUnder(source, 'test/', 'bench/');
           if (!isUnder(source, 'viz/')) return false;
-          if (isUnder(source, 'viz/worker/') || target === 'core/raft/message_names.ts') return false;
+          if (isUnder(source, 'viz/worker/')) return false;
+          if (['core/raft/message_names.ts', 'core/base/duration.ts'].includes(target)) return false;
           return (
             /^(scenarios|core|cli)\//.test(target) ||
             (target.startsWith('sim/') &&

@@ -1,4 +1,4 @@
-/** The entry point `detcd/element`, and the script `detcd-run.js`. api.d.ts has its types. */
+/** The entry point `detcd/element`, and the script `detcd-run.js`. api.ts has its types. */
 import { type Language, setLanguage } from '../model/text.ts';
 import { defineRunElement } from './run_element.ts';
 

@@ -1,5 +1,5 @@
 /**
- * The element `<detcd-run>`, which api.d.ts describes. It owns the moment shown, and its view draws that.
+ * The element `<detcd-run>`, which api.ts describes. It owns the moment shown, and its view draws that.
  * Everything is in a shadow root, and it has no listener outside of that.
  */
 import { h, replaceChildren } from '../drawing/dom.ts';
@@ -7,7 +7,7 @@ import { type FigureView, parseTimeNs } from '../model/figure_values.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t } from '../model/text.ts';
 import css from '../style/element.css?inline';
-import type { DetcdRunElement } from './api.d.ts';
+import type { DetcdRunElement } from './api.ts';
 import { attributeNames, readAttributes } from './attributes.ts';
 import { loadRun } from './load_run.ts';
 import { PageTheme } from './page_theme.ts';
