@@ -5,6 +5,7 @@
 import { redactedHistory } from '../../sim/report/redacted_history.ts';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import { singleFaultOf } from '../../sim/base/seed.ts';
+import { executeConfirmed, triesBriefRecovery } from '../../sim/run/phases/brief_recovery.ts';
 import { runSeed } from '../../sim/search/seed_run.ts';
 import { wholeHistoryOf } from '../../sim/services/etcd/cluster/history_checks.ts';
 import { withVacuityCheck } from '../../sim/run/verdict/verdict.ts';
@@ -95,18 +96,23 @@ interface RunLabels {
 /** Runs the scenario, prints the verdict, and writes the trace and report. Returns the exit code. */
 export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   // Only its runs show whether a single fault is reported in a short run or in a full one.
-  const request = singleFaultOf(seeded.seed) > 0 ? runSeed(seeded).request : seeded;
-  if (wantsDebugger()) return debugRun(request, flags);
+  const isSingleFault = singleFaultOf(seeded.seed) > 0;
+  const planned = isSingleFault ? runSeed(seeded).request : seeded;
+  if (wantsDebugger()) return debugRun(planned, flags);
   const json = flags.json === true;
   const { isGoTest = false } = labels;
   const onTestOutput = isGoTest && !json ? print : undefined;
-  const recorded = flags.out === false ? request : withRecorderIfCheap(request);
-  const timed = execute({ ...recorded, onTestOutput }, !json && !isGoTest);
-  const { file: executed, wallMs } = timed;
+  const first = isSingleFault ? planned : { ...seeded, hasBriefRecovery: triesBriefRecovery(seeded) };
+  const timed = executeConfirmed(first, (each) =>
+    execute(
+      { ...(flags.out === false ? each : withRecorderIfCheap(each)), onTestOutput },
+      !json && !isGoTest,
+    ),
+  );
+  const { file: executed, wallMs, request } = timed;
   const { scenario, seed, options } = executed.info;
   const name = [...labels.folder, scenario, seed, ...options.bugs];
-  const durationMs =
-    request === seeded ? options.durationMs : (seeded.durationMs ?? seeded.scenario.durationMs);
+  const durationMs = isSingleFault ? (seeded.durationMs ?? seeded.scenario.durationMs) : options.durationMs;
   const reproduce = reproduceCommand(
     { scenario, seed, options: { ...options, durationMs } },
     defaultSizes(request.scenario),

@@ -16,6 +16,7 @@ import { asRecorded, withVacuityCheck } from '../run/verdict/verdict.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import { expectedSeed, seedPattern, singleFaultOf } from '../base/seed.ts';
+import { executeConfirmed } from '../run/phases/brief_recovery.ts';
 import { runSeed } from '../search/seed_run.ts';
 import { shrink as shrinkRequest } from '../search/shrink/shrink.ts';
 import { describeShrunkRun } from '../search/shrink/shrunk_steps.ts';
@@ -264,12 +265,13 @@ export function search<
 export function replay(recorded: Run | string, scenario?: ScenarioInput): ReplayedRun {
   return asLibraryCall(replay, scenario, (call) => {
     const { file, request } = recordingOf(recorded, scenario, call);
-    const replayed = asRecorded(file, runScenario(withOutput(request)));
+    const executed = executeConfirmed(request, (each) => ({ file: runScenario(withOutput(each)) }));
+    const replayed = asRecorded(file, executed.file);
     const differences =
       replayed.info.digest === file.info.digest ? [] : redactedDifference(request.scenario, file, replayed);
     const changed = differences.length === 0 ? [] : changesBetween(file.info, replayed.info);
     if (changed.length > 0) differences.push(`changed since the recording: ${describeNames(changed)}`);
-    return resultOf(replayed, request, { differences });
+    return resultOf(replayed, executed.request, { differences });
   });
 }
 

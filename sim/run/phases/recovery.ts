@@ -6,6 +6,7 @@ import type { VirtualMachine } from '../machines/machine.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import { readiness } from '../machines/readiness.ts';
 import { sampleTraffic } from '../normal/traffic.ts';
+import { briefRecoveryMsOf } from './brief_recovery.ts';
 import type { RunParts } from './parts.ts';
 import { injectsFaults } from './request.ts';
 import { awaitNetwork } from '../recovery/deadline.ts';
@@ -159,16 +160,27 @@ function waitFor(world: World, condition: () => boolean, timeoutNs: number): voi
   if (!condition()) world.run(world.scheduler.nowNs + timeoutNs, condition);
 }
 
+/** Returns the time for which normal service must last, and notes if that is brief. */
+function chooseRecoveryMs({ world, services, request, recovery }: RunParts): number {
+  const { scenario, hasBriefRecovery = false, draftRecoveryMs = Infinity } = request;
+  const fullMs = Math.max(...services.map(({ service }) => service.recoveryMs ?? defaultRecoveryMs));
+  const briefMs = Math.max(...services.map(({ service }) => briefRecoveryMsOf(service)));
+  // A run that has failed already would only have to be repeated.
+  const mayPass = !world.violations.some((each) => world.isNew(each));
+  const isShorter = scenario.recoveryMs === undefined && briefMs < fullMs;
+  recovery.isBrief = hasBriefRecovery && isShorter && world.hasHadFault && mayPass;
+  return Math.min(scenario.recoveryMs ?? (recovery.isBrief ? briefMs : fullMs), draftRecoveryMs);
+}
+
 function watchRecovery(run: RunParts): ReturnToNormal {
-  const { world, services, clients, readyCheck, bootMs, program } = run;
-  const { scenario, draftRecoveryMs = Infinity } = run.request;
+  const { world, clients, readyCheck, bootMs, program } = run;
+  const { scenario } = run.request;
   const { workload, operationKind } = scenario;
-  const neededMs = Math.max(...services.map(({ service }) => service.recoveryMs ?? defaultRecoveryMs));
   return new ReturnToNormal({
     world,
     goals: run.recovery,
     baseline: world.hasHadFault ? run.baseline : undefined,
-    recoveryMs: Math.min(scenario.recoveryMs ?? neededMs, draftRecoveryMs),
+    recoveryMs: chooseRecoveryMs(run),
     machines: programMachinesOf(run),
     readyCheck,
     baselineOfControl: () =>
