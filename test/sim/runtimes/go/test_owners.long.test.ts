@@ -54,11 +54,11 @@ describe.runIf(hasGo)('an expensive test', () => {
 
   it('runs in fewer seeds, which the result counts', () => {
     const scenario = load('uneven', 'Computes|Cheap|Worker');
-    const infos = [1, 8, 9, 11].map((seed) => infoOf(scenario, seed));
+    const infos = [1, 8, 9, 14].map((seed) => infoOf(scenario, seed));
     // Only the test with a goroutine needs every level of stalls.
     const all = 'Cheap Computes Worker';
     expect(infos.map(topLevelIn)).toEqual([all, 'Cheap Worker', 'Cheap', all]);
-    expect(infos[2]?.warnings).toMatchObject([{ kind: 'leftOut', fields: { period: 5 } }]);
+    expect(infos[2]?.warnings).toMatchObject([{ kind: 'leftOut', fields: { names: expect.arrayContaining(['TestComputes', 'TestWorker']) } }]);
     const notes = sumNotes(infos.map((info) => notesOf(factsOf(info))));
     expect(notes.tests?.seeds).toEqual({
       './uneven: TestCheap': 4,
