@@ -33,6 +33,7 @@ import {
 } from './plain_node.ts';
 import { trackForBreakpoint } from './program_breakpoint.ts';
 import type { Resolver } from './resolve.ts';
+import { namesResponseClass } from './shared_response.ts';
 import { compileWasm, wrapperOf } from './wasm.ts';
 
 /** The extensions that an import may omit, as in a bundler. */
@@ -60,6 +61,8 @@ export class Loader implements CommonJsHost {
   main = '';
   /** The simulated directory of the package behind `fetch`, once it is used. It patches no shared object. */
   fetchFolder: string | undefined;
+  /** Whether it has loaded undici, or code that names one of its classes. See shared_response.ts. */
+  needsOwnResponse = false;
   /** Returns the exports that a test runner provides in place of a package, if any. */
   stubOf: ((request: string) => object | undefined) | undefined;
   /** Whether TypeScript's CommonJS exports behave as with `tsc`. See `looseExports`. */
@@ -106,6 +109,7 @@ export class Loader implements CommonJsHost {
     trackForBreakpoint(this.process, compiled, source);
     if (this.implementsFetch(filename)) watchGlobals(compiled.globals);
     else reachGlobals(this.process, compiled.globals);
+    this.needsOwnResponse ||= namesResponseClass(compiled, source.text);
     return compiled;
   }
 

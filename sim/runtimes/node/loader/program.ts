@@ -22,6 +22,7 @@ import { compileModule, needsSwc } from './compile.ts';
 import type { ImportAttributes } from './esm_transform.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader.ts';
 import { type PeekResult, Resolver } from './resolve.ts';
+import { acceptSharedResponses } from './shared_response.ts';
 import { installStackTraces } from './stacks.ts';
 import {
   type Callback,
@@ -307,6 +308,7 @@ export const hasGlobalAgent = (): boolean =>
 export function undiciOf(process: NodeProcess): Undici {
   const hadAgent = hasGlobalAgent();
   const undici = process.own(undiciLoaderOf)('index-fetch.js') as Undici;
+  acceptSharedResponses(process, undici);
   const agent = undici.getGlobalDispatcher();
   return {
     ...undici,

@@ -19,7 +19,15 @@ import type { ReadableStreamBYOBRequest } from 'node:stream/web';
 import type { Dispatcher } from 'undici';
 import { allowsBody, encodeRequest, type HttpHead, headerValues } from '../../../protocols/http1.ts';
 import { beginCall, linkToSocket, outcomeOfError } from '../calls.ts';
-import { hasGlobalAgent, setOwnFetch, type Undici, undiciLoaderOf, undiciOf } from '../loader/program.ts';
+import {
+  hasGlobalAgent,
+  loaderOf,
+  setOwnFetch,
+  type Undici,
+  undiciLoaderOf,
+  undiciOf,
+} from '../loader/program.ts';
+import { isBlockedPort, sharedResponseOf } from '../loader/shared_response.ts';
 import { current, type NodeProcess } from '../process.ts';
 import { HttpConnection, type IncomingResponse } from './http_connection.ts';
 import { operationCallsOf } from './operation_calls.ts';
@@ -51,10 +59,7 @@ const defaultHeaders = Object.entries({
 /** Each process's connections by host and port, oldest first. */
 const poolsOf = () => new Map<string, HttpConnection[]>();
 
-/** The two parts of undici that the shortcut needs. */
-const blockedPortsOf = (process: NodeProcess): ReadonlySet<string> =>
-  (process.own(undiciLoaderOf)('lib/web/fetch/constants.js') as { badPortsSet: Set<string> }).badPortsSet;
-const responseClassOf = (process: NodeProcess): typeof Response =>
+const ownResponseOf = (process: NodeProcess): typeof Response =>
   (process.own(undiciLoaderOf)('lib/web/fetch/response.js') as { Response: typeof Response }).Response;
 
 /** Gives a process this `fetch`. While `needsUndici` returns true, it takes no shortcut. */
@@ -67,8 +72,7 @@ async function workloadFetch(...args: Parameters<typeof fetch>): Promise<Respons
   const process = current();
   const isDefault = !hasGlobalAgent() || process.own(undiciOf).hasDefaultAgent();
   const request = isDefault ? plainRequestOf(...args) : null;
-  if (request === null || process.own(blockedPortsOf).has(request.url.port))
-    return await process.own(undiciOf).fetch(...args);
+  if (request === null || isBlockedPort(request.url.port)) return await process.own(undiciOf).fetch(...args);
   const response = await send(request);
   if (isPlainResponse(response)) return createResponse(request, response);
   const undici = process.own(undiciOf);
@@ -165,7 +169,9 @@ function createResponse(request: PlainRequest, { head, body }: IncomingResponse)
   const { status, headers } = head;
   const stream = allowsBody(status) ? streamOf(body, request.signal) : null;
   const init = { status, statusText: statusTextOf(head), headers: headers as [string, string][] };
-  return markFetched(new (current().own(responseClassOf))(stream, init), request.url);
+  const loader = loaderOf(current());
+  const Class = loader.needsOwnResponse ? current().own(ownResponseOf) : sharedResponseOf(loader);
+  return markFetched(new Class(stream, init), request.url);
 }
 
 /** Returns a complete body as a stream. An abort discards it for as long as it is unread. */

@@ -58,7 +58,9 @@ describe.runIf(hasGo)('an expensive test', () => {
     // Only the test with a goroutine needs every level of stalls.
     const all = 'Cheap Computes Worker';
     expect(infos.map(topLevelIn)).toEqual([all, 'Cheap Worker', 'Cheap', all]);
-    expect(infos[2]?.warnings).toMatchObject([{ kind: 'leftOut', fields: { names: expect.arrayContaining(['TestComputes', 'TestWorker']) } }]);
+    expect(infos[2]?.warnings).toMatchObject([
+      { kind: 'leftOut', fields: { names: expect.arrayContaining(['TestComputes', 'TestWorker']) } },
+    ]);
     const notes = sumNotes(infos.map((info) => notesOf(factsOf(info))));
     expect(notes.tests?.seeds).toEqual({
       './uneven: TestCheap': 4,

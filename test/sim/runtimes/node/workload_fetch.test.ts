@@ -7,6 +7,7 @@ import { clientLogs } from '../../../../scenarios/workloads/client_logs.ts';
 import { node, nodeWorkload, run, type Scenario } from '../../../../sim/api/library.ts';
 import { completeScenario } from '../../../../sim/load/complete_scenario.ts';
 import { openRun, runScenario } from '../../../../sim/run/run.ts';
+import { root } from '../../../tidy/sources.ts';
 import { project, simulated } from './project.ts';
 
 const casesFile = join(import.meta.dirname, 'testdata/fetch_cases.cjs');
@@ -123,6 +124,35 @@ it.for(['', 'void Headers;'])("it uses the workload's own dispatcher %j", { tags
     globalThis[Symbol.for('undici.globalDispatcher.2')] = { dispatch() { throw new Error('mine'); } };
     return fetch('http://server').catch(({ cause }) => cause.message);`;
   expect(evaluate(body)).toBe('mine');
+});
+
+describe('the class of a response', { tags: 'slow' }, () => {
+  const prelude = `const response = await fetch('http://server');`;
+
+  it('is the global one for code that names it', () => {
+    expect(evaluate(`${prelude} return response.constructor === Response;`)).toBe(true);
+  });
+
+  it('is otherwise shared, which `instanceof` and stacks do not show', () => {
+    const body = `${prelude} await response.text();
+      const stack = await response.text().catch((error) => error.stack);
+      const [Own, OwnList] = [globalThis['Res' + 'ponse'], globalThis['Head' + 'ers']];
+      const is = [response instanceof Own, response.headers instanceof OwnList, response instanceof class extends Own {}];
+      return { isShared: response.constructor !== Own, is, stack };`;
+    const { stack, ...rest } = evaluate(body) as { stack: string };
+    expect(rest).toEqual({ isShared: true, is: [true, true, false] });
+    expect(stack).toContain('/undici/lib/web/fetch/body.js');
+    expect(stack).not.toContain(root);
+  });
+
+  it("keeps a client's patch from the others", () => {
+    const body = `${prelude} const prototype = Object.getPrototypeOf(response);
+      await client.sleep(100);
+      prototype.count = (prototype.count ?? 0) + 1;
+      await client.sleep(100);
+      return prototype.count;`;
+    expect(evaluate(body, { clients: 2 })).toBe(1);
+  });
 });
 
 it('a program under test keeps undici', { tags: 'slow' }, () => {

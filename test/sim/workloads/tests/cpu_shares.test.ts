@@ -28,12 +28,15 @@ const indexesOf = (period: number, isConcurrent = false): number[] =>
     runsIn(index, { file: './', name: 'Test', cpuMs: 0, period, isConcurrent }),
   );
 
-it.for([3, 8, 12.5, 64])('a test with the period %d has its share of seeds, at each level of stalls', (period) => {
-  const indexes = indexesOf(period);
-  expect(Math.abs(indexes.length - 10_000 / period)).toBeLessThan(3);
-  expect(new Set(indexes.slice(0, 40).map((index) => index % 8)).size).toBe(8);
-  expect(new Set(indexesOf(period + 1)).isSubsetOf(new Set(indexes))).toBe(true);
-});
+it.for([3, 8, 12.5, 64])(
+  'a test with the period %d has its share of seeds, at each level of stalls',
+  (period) => {
+    const indexes = indexesOf(period);
+    expect(Math.abs(indexes.length - 10_000 / period)).toBeLessThan(3);
+    expect(new Set(indexes.slice(0, 40).map((index) => index % 8)).size).toBe(8);
+    expect(new Set(indexesOf(period + 1)).isSubsetOf(new Set(indexes))).toBe(true);
+  },
+);
 
 it('the most expensive test still gets the first seed, or the first eight if it starts goroutines', () => {
   expect([indexesOf(1e6), indexesOf(1e6, true)]).toEqual([[0], [0, 1, 2, 3, 4, 5, 6, 7]]);
