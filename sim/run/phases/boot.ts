@@ -13,8 +13,10 @@ export function* bootServices(run: RunParts): Script {
     for (const machine of machines.filter(({ incarnation }) => incarnation === 0)) {
       const delayNs = world.drawBootDelayNs();
       machine.scheduleBoot(delayNs);
-      // A service that starts early lets the nemesis disturb its boot, but gets no operation before that is due.
-      world.workloadHeldUntilNs = Math.max(world.workloadHeldUntilNs, world.scheduler.nowNs + delayNs);
+      // A service that starts early lets the nemesis disturb its boot, but gets no operation before that is
+      // due. One with an `isReady` of its own, such as etcd, decides by itself when it takes operations.
+      if (instance.isReady === undefined)
+        world.workloadHeldUntilNs = Math.max(world.workloadHeldUntilNs, world.scheduler.nowNs + delayNs);
     }
     // The later services still boot after a failure, so that calls to them are not reported as well.
     if (!readyCheck.hasFailed) yield* readyCheck.awaitBoot(group);
