@@ -8,6 +8,7 @@
  *     power loss              the machine is silent. After its restart it resets the connections it forgot
  *
  * Acknowledgements and window updates are not segments. The sender learns of them, and of losses, at once.
+ * Only a partition stops an acknowledgement.
  *
  * One segment stands for all the packets of a write, so that a healthy run has one event for it. It arrives
  * in parts only if its receiver's reads are split, or if a fault tears it on its way:

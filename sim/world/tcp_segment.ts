@@ -67,6 +67,8 @@ export interface TcpHost {
 /** The process that owns some sockets. */
 export interface TcpOwner {
   readonly machine: { readonly number: number; readonly cause: number; readonly paused?: boolean };
+  /** The time for which the segments that it writes now must wait (default 0). */
+  readonly aheadNs?: number;
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: () => void): void;
   boundary(kind: BoundaryKind, peer: number): void;

@@ -10,6 +10,9 @@
  * else until that one arrives. A reset is never retransmitted. So an end that sends nothing may never learn
  * that its peer is gone: the connection is half-open.
  *
+ * If data arrives but a partition stops its acknowledgement, the sender fills one window and then retransmits
+ * in the same way. The peer has those bytes already, so a probe stands for them.
+ *
  * A write that has succeeded may not have left its machine: data beyond the peer's window waits for the peer
  * to read (tcp_window.ts). A reset, a timeout or a power loss discards that data.
  */
@@ -145,6 +148,9 @@ export class TcpSocket {
 
   private sentCount = 0;
   private inFlightCount = 0;
+  private inFlightBytes = 0;
+  /** The bytes that have arrived although their acknowledgements were lost, or null if none was. */
+  private unacknowledgedBytes: number | null = null;
   /** The segments that were lost or are waiting behind a lost one. */
   private unsent: TcpSegment[] = [];
   private retries = 0;
@@ -579,35 +585,65 @@ export class TcpSocket {
   }
 
   private enqueue(segment: TcpSegment): void {
-    if (this.retries > 0) this.unsent.push(segment);
+    const { unacknowledgedBytes, inFlightBytes, window } = this;
+    const isWindowFull =
+      unacknowledgedBytes !== null &&
+      unacknowledgedBytes + inFlightBytes + segment.bytes.length > window.bytes;
+    if (this.retries > 0 || isWindowFull) this.unsent.push(segment);
     else this.transmit(segment);
   }
 
   private transmit(segment: TcpSegment, isRetransmission = false): void {
     const peer = this.peer as TcpSocket;
-    const onArrival = (event: number): void => {
+    const { host } = this.tcp;
+    const { from, to, bytes } = segment;
+    const land = (): void => {
       this.inFlightCount--;
-      const isAcknowledged = peer.receive(segment, event);
-      if (isAcknowledged && segment.sequence < peer.receivedCount) this.progressNs = this.tcp.host.nowNs();
-      if (isAcknowledged) this.onAcknowledged(isRetransmission);
-      // The peer responded with a reset, which may get lost.
-      else this.onLoss(segment);
+      this.inFlightBytes -= bytes.length;
+    };
+    const onArrival = (event: number): void => {
+      land();
+      // Otherwise the peer responded with a reset, which may get lost.
+      if (!peer.receive(segment, event)) this.onLoss(segment);
+      else if (from !== to && !host.network.isOpen(to, from)) this.onLostAcknowledgement(segment);
+      else {
+        if (segment.sequence < peer.receivedCount) this.progressNs = host.nowNs();
+        this.onAcknowledged(isRetransmission);
+      }
       peer.applyEarlyReset();
     };
     const onLoss = (): void => {
-      this.inFlightCount--;
+      land();
       this.onLoss(segment);
       peer.applyEarlyReset();
     };
     // The trace and a service's invariants learn of decoded messages only when their whole segment arrives.
     const isDivisible = segment.type === 'data' && segment.messages === undefined;
     this.inFlightCount++;
-    this.tcp.transmit(segment, this.path, onArrival, onLoss, isDivisible ? peer : undefined);
+    this.inFlightBytes += bytes.length;
+    const depart = (): void =>
+      this.tcp.transmit(segment, this.path, onArrival, onLoss, isDivisible ? peer : undefined);
+    const { aheadNs = 0 } = this.sockets.owner;
+    if (aheadNs === 0) depart();
+    else host.after(aheadNs, () => (this.state === 'over' ? onLoss() : depart()));
+  }
+
+  private onLostAcknowledgement({ bytes, cause }: TcpSegment): void {
+    this.unacknowledgedBytes = (this.unacknowledgedBytes ?? 0) + bytes.length;
+    if (this.unsent[0]?.type !== 'probe' || this.retransmitNs === 0)
+      this.onLoss(this.createSegment('probe', cause));
   }
 
   private onAcknowledged(isRetransmission: boolean): void {
     this.lastHeardNs = this.tcp.host.nowNs();
-    if (isRetransmission) {
+    // An acknowledgement covers all earlier bytes, so it replaces the lost ones.
+    const hasCaughtUp = this.unacknowledgedBytes !== null;
+    if (hasCaughtUp) {
+      this.unacknowledgedBytes = null;
+      this.progressNs = this.lastHeardNs;
+      this.unsent = this.unsent.filter(({ type }) => type !== 'probe');
+    }
+    if (isRetransmission || hasCaughtUp) {
       this.retries = 0;
       this.retransmitNs = 0;
       for (const segment of this.unsent.splice(0)) this.transmit(segment);
@@ -788,6 +824,8 @@ export class TcpSocket {
     }
     const { tcp, outOfOrder } = this;
     this.lastHeardNs = tcp.host.nowNs();
+    // Every segment carries an acknowledgement.
+    if (this.unacknowledgedBytes !== null) this.onAcknowledged(false);
     if (segment.sequence !== this.receivedCount) {
       outOfOrder.set(segment.sequence, segment);
       return true;

@@ -37,6 +37,48 @@ function connected(links = defaultLinks) {
   return { world, tcp, wait, connect, accepted, client, server: accepted[0] as TcpSocket };
 }
 
+describe('a partition that stops only the acknowledgements', () => {
+  it('lets one window through, and the rest once and in order after it is healed', () => {
+    const { world, wait, client, server } = connected();
+    let received = '';
+    server.watch(() => (received += read(server)?.replace('EAGAIN', '') ?? ''));
+    world.network.partition(2, 1);
+    const texts = Array.from({ length: 50 }, (_, i) => `${i},`.padEnd(10_000, '.'));
+    for (const text of texts) {
+      client.write(bytesOf(text));
+      wait(0.002);
+    }
+    wait(10);
+    expect(received.length).toBe(130_000);
+    world.network.heal(2, 1);
+    wait(20);
+    expect([received === texts.join(''), client.isRetransmitting]).toEqual([true, false]);
+  });
+
+  it('stops small writes after the first timeout, and ends the connection', () => {
+    const { world, wait, client, server } = connected();
+    world.network.partition(2, 1);
+    for (const text of ['a', 'b', 'c']) {
+      client.write(bytesOf(text));
+      wait(0.15);
+    }
+    wait(1000);
+    expect([read(server), read(client)]).toEqual(['ab', 'ETIMEDOUT']);
+  });
+
+  it('ends with the next segment of the peer, without waiting for the backoff', () => {
+    const { world, wait, client, server } = connected();
+    world.network.partition(2, 1);
+    client.write(bytesOf('a'));
+    wait(30);
+    client.write(bytesOf('b'));
+    world.network.heal(2, 1);
+    server.write(bytesOf('x'));
+    wait();
+    expect(read(server)).toBe('ab');
+  });
+});
+
 describe('reads', () => {
   it('join the writes that have arrived', () => {
     const { wait, client, server } = connected();
