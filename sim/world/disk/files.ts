@@ -403,15 +403,20 @@ export class VirtualFile {
   /**
    * Simulates a power loss that keeps or loses each unsynced sector, and the size change, independently.
    * Returns whether some sectors were kept and others lost.
+   *
+   * The caller keeps and drops whole files itself. So a draw that would do either cuts the write short.
    */
   crashTearing(random: Random, counts: SectorCounts): boolean {
     this.unsettle();
     const sectors = touchedSectors(this.dirty);
     const size = this.tornSize(random, sectors);
-    let kept = 0;
-    for (const sector of sectors) {
-      if (random.below(2) === 0) continue;
-      kept++;
+    let survivors = sectors.filter(() => random.below(2) === 1);
+    if (sectors.length > 1) {
+      if (survivors.length === 0 && size === this.platterSize) survivors = sectors.slice(0, 1);
+      else if (survivors.length === sectors.length && size === this.size) survivors.pop();
+    }
+    const kept = survivors.length;
+    for (const sector of survivors) {
       const start = sector * sectorBytes;
       const end = Math.min(start + sectorBytes, size);
       if (start < end) this.platter.copy(this.cache, start, end);

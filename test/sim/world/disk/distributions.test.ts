@@ -102,3 +102,18 @@ it(
     expectShare(both, crashes, 1 / 6 + (2 / 3) * 0.25);
   },
 );
+
+it('half of the tears of a write across two sectors keep only its start, and every outcome occurs', () => {
+  const bench = written();
+  const crashes = 600;
+  const outcomes = Array.from({ length: crashes }, () => {
+    bench.disk.write('a', 0, old);
+    bench.disk.sync('a', 1);
+    bench.completeAll();
+    bench.disk.write('a', 511, fresh.subarray(0, 2));
+    bench.crash('tear');
+    return bench.disk.read('a', 511, 2).join('');
+  });
+  expect(new Set(outcomes).size).toBe(4);
+  expectShare(outcomes.filter((each) => each === '10').length, crashes, 1 / 2);
+});
