@@ -139,8 +139,8 @@ export const wholeApi: EtcdScenario = {
       if (random.chance(1, 3)) yield* downloadSnapshot(nemesis);
       yield* random.pick(steps)(nemesis, spare);
     }
-    // A long outage would take most of the run's CPU time.
-    yield* defaultNemesis({ strategies: ['!long-outage'] })(nemesis);
+    // A long outage or pause would take most of the run's CPU time.
+    yield* defaultNemesis({ strategies: ['!long-outage', '!pause-past-lease', '!lost-acquire'] })(nemesis);
   },
   sometimes: {
     'auth was enabled': atEnd(hasLogged('auth_enable')),

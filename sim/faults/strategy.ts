@@ -49,6 +49,12 @@ export interface TurnStrategy extends NamedStrategy {
 export interface BackgroundStrategy extends NamedStrategy {
   /** Whether this seed has it. */
   readonly isDrawn: boolean;
+  /**
+   * Set if it belongs to the default nemesis. It then starts with that, also if a script calls it, and reads
+   * its options from `StrategyScheduler.selection`.
+   * @internal
+   */
+  readonly isDefault?: true;
   /** The boundary at which it starts (default: it starts with the fault phase). */
   readonly trigger?: {
     readonly machines: readonly number[];
@@ -72,6 +78,7 @@ const foregroundSchema = z.strictObject({
 const backgroundSchema = z.strictObject({
   ...sharedFields,
   isDrawn: z.boolean(),
+  isDefault: z.literal(true).optional(),
   trigger: z
     .strictObject({
       machines: z.array(z.number()),
@@ -89,8 +96,10 @@ export function checkStrategies(rows: readonly Strategy[], subject: string): voi
     checkInput('isDrawn' in row ? backgroundSchema : foregroundSchema, row, `${subject}[${index}]`);
 }
 
-/** The fields of `NemesisOptions` that select strategies. */
+/** The fields of `NemesisOptions`. */
 interface Selection {
+  readonly machines?: readonly string[];
+  readonly exempt?: readonly string[];
   readonly faults?: readonly string[];
   readonly strategies?: readonly string[];
 }
@@ -124,6 +133,7 @@ export class StrategyScheduler {
   private readonly host: SchedulerHost;
   /** The length of the fault schedule up to which `used` accounts for it. */
   private accountedFaults = 0;
+  private hasDefaultNemesis = false;
 
   constructor(host: SchedulerHost) {
     this.host = host;
@@ -132,6 +142,16 @@ export class StrategyScheduler {
   /** Adds rows to the table, and starts the background strategies among them that this seed has. */
   add(rows: readonly Strategy[]): void {
     this.table.push(...rows);
+    this.startDrawn(rows.filter((row) => this.hasDefaultNemesis || !('isDefault' in row)));
+  }
+
+  /** Starts the background strategies of the default nemesis, unless it has been called before. */
+  startDefaults(): void {
+    if (!this.hasDefaultNemesis) this.startDrawn(this.table.filter((row) => 'isDefault' in row));
+    this.hasDefaultNemesis = true;
+  }
+
+  private startDrawn(rows: readonly Strategy[]): void {
     const drawn = rows.filter((row) => 'isDrawn' in row).filter(({ isDrawn }) => isDrawn);
     const triggered = drawn.filter(({ trigger }) => trigger !== undefined);
     for (const row of drawn) if (row.trigger === undefined) this.start(row, 0);

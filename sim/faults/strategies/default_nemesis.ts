@@ -36,8 +36,7 @@ import { type BackgroundStrategy, type Strategy, withDeadline } from '../strateg
 export interface NemesisOptions {
   /**
    * The fault families to inject, or `[]` for none. The default is all of them, except that `fullDisk` and
-   * `diskError` then skip the replicas of services that have leader and follower roles, such as etcd.
-   * `diskError` skips Postgres and Redis too.
+   * `diskError` then skip etcd, and Postgres and Redis with replicas. `diskError` always skips those two.
    */
   readonly faults?: readonly FaultFamily[];
   /**
@@ -124,6 +123,7 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
   checkStrategyNames(rows, options);
   checkStrategyFamilies(rows, options);
   if (options.faults?.length === 0) return;
+  strategies.startDefaults();
   const outages = new LongOutages(nemesis, disruptor, mayDelayClients(options));
   const hasLongOutage = plan.hasLongOutage && strategies.isSelected(longOutage);
   const lastSteps = isWholeRun ? (plan.lastSteps ?? 0) : 0;
@@ -160,7 +160,7 @@ function* playOnce(nemesis: Nemesis, { triggers }: Disruptor, foreground: Foregr
 }
 
 /** Whether the options name the only strategies to play, as opposed to none or only some to leave out. */
-export function choosesStrategies({ strategies = [] }: NemesisOptions): boolean {
+export function choosesStrategies({ strategies = [] }: Pick<NemesisOptions, 'strategies'>): boolean {
   return strategies.some((name) => !name.startsWith('!'));
 }
 
@@ -244,7 +244,7 @@ export function allowedFaults(
  */
 export function targetsOf(
   nemesis: Nemesis,
-  { machines, exempt = [] }: NemesisOptions,
+  { machines, exempt = [] }: Pick<NemesisOptions, 'machines' | 'exempt'>,
 ): { all: number[]; generic: number[]; clients: number[] } {
   const exempted = resolveNames(nemesis, 'exempt', exempt);
   const all = resolveNames(nemesis, 'machines', machines).filter((each) => !exempted.includes(each));
@@ -354,10 +354,8 @@ function groupAmong(nemesis: Nemesis, machine: number, targets: readonly number[
  * program of that machine. Returns a function that clears the disk's settings.
  */
 function changeFileCalls(nemesis: Nemesis, machine: number, settings: DiskFaultSettings): () => unknown {
-  const { hasOpenedFiles, faults } = nemesis.disk(machine);
-  const isSet =
-    (hasOpenedFiles || 'openFilesMax' in settings) && nemesis.diskFaults(machine, { ...faults, ...settings });
-  return () => isSet && nemesis.diskFaults(machine, {});
+  const hasEffect = nemesis.disk(machine).hasOpenedFiles || 'openFilesMax' in settings;
+  return hasEffect ? failDisk(nemesis, machine, settings) : () => undefined;
 }
 
 /**
@@ -396,9 +394,59 @@ function usesDisk(nemesis: Nemesis, machine: number): boolean {
   return usedSpaceBytes > 0 || hasOpenedFiles;
 }
 
-/** A replicated service stops at a disk error by design, so it gets one only on request. */
+/** A ready-made replicated server stops when its disk is full by design, so it gets that only on request. */
+function mayFillDisk(nemesis: Nemesis, machine: number, { faults }: NemesisOptions): boolean {
+  const isReplica = !isApplication(nemesis, machine) && nemesis.internals.servers().includes(machine);
+  return usesDisk(nemesis, machine) && (faults !== undefined || !isReplica);
+}
+
+/** EIO would test a ready-made server. Valkey, for one, then starts without its configuration. */
 function mayFailDisk(nemesis: Nemesis, machine: number, { faults }: NemesisOptions): boolean {
-  return usesDisk(nemesis, machine) && (faults !== undefined || isApplication(nemesis, machine));
+  return (
+    usesDisk(nemesis, machine) && (faults !== undefined || !nemesis.internals.servers().includes(machine))
+  );
+}
+
+/** Adds disk fault settings, and returns a function that clears the disk's settings. */
+function failDisk(nemesis: Nemesis, machine: number, settings: DiskFaultSettings): () => unknown {
+  const isSet = nemesis.diskFaults(machine, { ...nemesis.disk(machine).faults, ...settings });
+  return () => isSet && nemesis.diskFaults(machine, {});
+}
+
+/** Fills a disk, and returns a function that frees the space. */
+function fillDisk(nemesis: Nemesis, machine: number): () => unknown {
+  const { usedSpaceBytes, hasOpenedFiles } = nemesis.disk(machine);
+  // With a few blocks to spare, the disk fills up in the middle of a large write.
+  const spareBytes = hasOpenedFiles ? nemesis.random.pick([0, 0, 4096, 16_384]) : 0;
+  const isFull = usedSpaceBytes > 0 && nemesis.fillDisk(machine, spareBytes);
+  return () => isFull && nemesis.diskFaults(machine, {});
+}
+
+/**
+ * Returns the fault that restarts one of the user's programs on a disk that `damage` has broken. Most
+ * programs read and repair their files only while they boot.
+ */
+function atBoot(
+  family: FaultFamily,
+  damage: (nemesis: Nemesis, machine: number) => () => unknown,
+): Disruption {
+  return {
+    family,
+    variant: `${family} at boot`,
+    affinity: { write: 1, rename: 1, other: 0 },
+    endsProcess: true,
+    testsFiles: true,
+    appliesTo: (nemesis, machine, { faults = faultFamilies }) =>
+      faults.includes('kill') &&
+      nemesis.disk(machine).usedSpaceBytes > 0 &&
+      !nemesis.internals.servers().includes(machine),
+    start(nemesis, victim) {
+      const restart = takeDown(nemesis, [victim], 'kill');
+      const repair = damage(nemesis, victim);
+      restart();
+      return repair;
+    },
+  };
 }
 
 const usesTcp = (nemesis: Nemesis): boolean => nemesis.usesTcp;
@@ -464,10 +512,10 @@ const disruptions: readonly Disruption[] = [
   {
     family: 'crash',
     variant: 'tear',
-    // Only here is a write certain to be unsynced.
-    affinity: atFiles,
+    // Only here is a change certain to be unsynced, and only a write has parts.
+    affinity: { ...atFiles, write: 4 },
     endsProcess: true,
-    weight: 2,
+    weight: 4,
     testsFiles: true,
     appliesTo: usesDisk,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash', 'tear'),
@@ -693,29 +741,18 @@ const disruptions: readonly Disruption[] = [
     affinity: atFiles,
     weight: 2,
     testsFiles: true,
-    // The fault would test the server. Valkey, for one, then starts without its configuration.
-    appliesTo: (nemesis, machine, options) =>
-      mayFailDisk(nemesis, machine, options) &&
-      (options.faults !== undefined || !nemesis.internals.servers().includes(machine)),
-    start(nemesis, victim) {
-      const settings = { ...nemesis.disk(victim).faults, ...nemesis.random.pick(diskErrors) };
-      const isSet = nemesis.diskFaults(victim, settings);
-      return () => isSet && nemesis.diskFaults(victim, {});
-    },
+    appliesTo: mayFailDisk,
+    start: (nemesis, victim) => failDisk(nemesis, victim, nemesis.random.pick(diskErrors)),
   },
   {
     family: 'fullDisk',
     affinity: atFiles,
     testsFiles: true,
-    appliesTo: mayFailDisk,
-    start(nemesis, victim) {
-      const { usedSpaceBytes, hasOpenedFiles } = nemesis.disk(victim);
-      // With a few blocks to spare, the disk fills up in the middle of a large write.
-      const spareBytes = hasOpenedFiles ? nemesis.random.pick([0, 0, 4096, 16_384]) : 0;
-      const isFull = usedSpaceBytes > 0 && nemesis.fillDisk(victim, spareBytes);
-      return () => isFull && nemesis.diskFaults(victim, {});
-    },
+    appliesTo: mayFillDisk,
+    start: fillDisk,
   },
+  atBoot('diskError', (nemesis, victim) => failDisk(nemesis, victim, { readError: true })),
+  atBoot('fullDisk', fillDisk),
   {
     family: 'openFiles',
     appliesTo: mayLeakDescriptors,

@@ -6,15 +6,17 @@
 import type { Script } from '../../world/script.ts';
 import type { Nemesis } from '../nemesis.ts';
 import type { BackgroundStrategy } from '../strategy.ts';
+import { targetsOf } from './default_nemesis.ts';
 
-/** Returns the row, which half of the seeds have. It resets only the connections of `targets`. */
-export function resetAtWriteStrategy(nemesis: Nemesis, targets: readonly number[]): BackgroundStrategy {
+/** Returns the row, which half of the seeds have. It resets only the connections of the nemesis's targets. */
+export function resetAtWriteStrategy(nemesis: Nemesis): BackgroundStrategy {
   const isDrawn = nemesis.random.chance(1, 2);
   return {
     name: 'reset-at-write',
     families: ['connection'],
     isDrawn,
-    run: () => resetAtWrites(nemesis, targets),
+    isDefault: true,
+    run: () => resetAtWrites(nemesis, targetsOf(nemesis, nemesis.internals.strategies.selection).generic),
   };
 }
 

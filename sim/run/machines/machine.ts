@@ -72,6 +72,11 @@ export abstract class VirtualMachine implements Endpoint {
    * @internal
    */
   isPreemptible = false;
+  /**
+   * The latest true time that one of its processes has seen. See `ProcessHost.runAhead`.
+   * @internal
+   */
+  busyUntilNs = 0;
   /** @internal */
   readonly isClient: boolean;
   /** The trace event of the input being handled. It is recorded as the cause of the events that follow. */

@@ -199,7 +199,7 @@ export interface CallObserver {
   onCall(description: string, facts: CallFacts): ((end: CallEnd) => void) | undefined;
 }
 
-/** An event that waits for a paused process. */
+/** An event that waits for a paused or blocked process. */
 interface PausedEvent {
   readonly cause: number;
   readonly callback: () => unknown;
@@ -291,6 +291,11 @@ export class ProcessHost {
    */
   afterCallback: (() => void) | undefined;
   /**
+   * Decides whether an error that has ended the process is a crash. By default, every one is.
+   * @internal
+   */
+  checkThrown: ((error: ReturnType<typeof asError>) => void) | undefined;
+  /**
    * Returns the program's lines in a stack trace of this thread. A runtime of another language replaces it.
    * @internal
    */
@@ -310,6 +315,8 @@ export class ProcessHost {
   private wasInterrupted = false;
   private readonly onExit: (code: number) => void;
   private timersAtOnce = { atNs: 0, count: 0 };
+  /** The end of its last blocking call, in true time and on its clock. See `runAhead`. */
+  private blockedUntil = { trueNs: 0, localNs: 0 };
 
   /**
    * Runtimes are given a host. A service creates one only to run a second process on a machine.
@@ -400,12 +407,45 @@ export class ProcessHost {
 
   /** Monotonic time on the machine's clock. */
   nowNs(): number {
-    return this.machine.clock.nowNs();
+    return Math.max(this.machine.clock.nowNs(), this.blockedUntil.localNs);
   }
 
   /** Nanoseconds since 1970 on the machine's clock. It can jump. */
   wallNs(): bigint {
-    return this.machine.clock.wallNs();
+    return this.machine.clock.wallNs() + BigInt(this.clockLeadNs);
+  }
+
+  private get clockLeadNs(): number {
+    return this.nowNs() - this.machine.clock.nowNs();
+  }
+
+  /**
+   * The true time until the world has caught up with the process, or 0. See `runAhead`.
+   * @internal
+   */
+  get aheadNs(): number {
+    return Math.max(0, this.blockedUntil.trueNs - this.world.scheduler.nowNs);
+  }
+
+  /**
+   * Spends time in a blocking call, for a runtime that cannot suspend its code. The process finishes its turn
+   * now, but its clocks show the end of the call. Until the world has caught up, its events and the TCP data
+   * that it writes wait, and its machine starts no process.
+   * @internal
+   */
+  runAhead(durationNs: number): void {
+    const { world, machine, aheadNs } = this;
+    const startNs = world.scheduler.nowNs + aheadNs;
+    // The recovery would have repaired the cause of the delay by the time of this call.
+    if (aheadNs > 0 && startNs >= world.faultsEndNs) return;
+    const localNs = this.nowNs() + (machine.clock.frozen ? 0 : durationNs);
+    this.blockedUntil = { trueNs: startNs + durationNs, localNs };
+    machine.busyUntilNs = Math.max(machine.busyUntilNs, startNs + durationNs);
+    world.after(aheadNs + durationNs, () => this.aheadNs === 0 && this.handleBacklog());
+  }
+
+  private get isWaiting(): boolean {
+    return this.isPaused || this.aheadNs > 0;
   }
 
   /**
@@ -482,10 +522,10 @@ export class ProcessHost {
         'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
       );
     const fire = (): void => {
-      if (this.isPaused) this.backlog.push({ cause, callback, isTimer: true });
+      if (this.isWaiting) this.backlog.push({ cause, callback, isTimer: true });
       else this.enter(cause, callback);
     };
-    this.machine.clock.armTimer(this.machine.registerCallback(fire), Math.round(delayNs));
+    this.machine.clock.armTimer(this.machine.registerCallback(fire), Math.round(delayNs) + this.clockLeadNs);
   }
 
   /**
@@ -630,7 +670,11 @@ export class ProcessHost {
   private setPaused(isPaused: boolean): void {
     this.isPaused = isPaused;
     for (const thread of this.threads) thread.setPaused(isPaused);
-    if (isPaused) return;
+    this.handleBacklog();
+  }
+
+  private handleBacklog(): void {
+    if (this.isPaused) return;
     const waiting = this.backlog.splice(0);
     if (this.machine.firesTimersFirst) waiting.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
     for (const event of waiting) this.post(event.callback, 0, event.cause);
@@ -678,7 +722,7 @@ export class ProcessHost {
    */
   enter(cause: number, callback: () => unknown, name = 'a callback'): void {
     if (this.hasEnded) return;
-    if (this.isPaused) return void this.backlog.push({ cause, callback, isTimer: false });
+    if (this.isWaiting) return void this.backlog.push({ cause, callback, isTimer: false });
     this.machine.cause = cause;
     const outer = this.world.runningMachine;
     this.world.runningMachine = this.machine.number;
@@ -698,7 +742,8 @@ export class ProcessHost {
       if (isUsageError(error)) throw error;
       // The program caught ProcessEnded and threw something else. A real one would not have got that far.
       if (this.wasInterrupted) return;
-      this.reportUncaught(asError(error));
+      if (this.checkThrown === undefined) this.reportUncaught(asError(error));
+      else this.checkThrown(asError(error));
       this.exit(1);
     } finally {
       // The turn has ended just as it was found to spin. The abort must not land outside it.

@@ -270,8 +270,9 @@ export class ProcessMachine extends VirtualMachine {
 
   boot(incarnation: number): void {
     const isDue = (unit: Unit): boolean => unit.startsAs === incarnation;
-    // A stalled disk cannot be read, so the machine keeps trying.
-    if (this.disk.stalled) return this.scheduleStart(this.units.filter(isDue), bootDelayNs);
+    // A stalled disk cannot be read, so the machine keeps trying. Nor may a new process go back in time.
+    if (this.disk.stalled || this.world.scheduler.nowNs < this.busyUntilNs)
+      return this.scheduleStart(this.units.filter(isDue), bootDelayNs);
     // A fault may land while one process starts, and cancel the start of the next.
     for (const unit of this.units) {
       if (!isDue(unit)) continue;

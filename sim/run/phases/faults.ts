@@ -9,7 +9,6 @@ import {
   firstBootStrategy,
   type NemesisOptions,
   playStrategies,
-  targetsOf,
 } from '../../faults/strategies/default_nemesis.ts';
 import { quietStartMs } from '../../faults/strategies/disruptor.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
@@ -109,12 +108,11 @@ function startNemesis(run: RunParts): void {
     checkStrategies(rows, `machines.${name}: strategies()`);
     injector.strategies.add(rows);
   }
-  if (typeof nemesis === 'function') return;
-  injector.strategies.add([majorityStrategy(run, nemesis)]);
+  // A script asks for this check itself.
+  if (typeof nemesis !== 'function') injector.strategies.add([majorityStrategy(run, nemesis)]);
   injector.strategies.add(run.program?.strategies?.(injector.createNemesis(primary.name, 'tests')) ?? []);
   if (dataAccessOf(world).databases.size === 0) return;
-  const atWrites = injector.createNemesis(primary.name, 'writes');
-  injector.strategies.add([resetAtWriteStrategy(atWrites, targetsOf(atWrites, nemesis).generic)]);
+  injector.strategies.add([resetAtWriteStrategy(injector.createNemesis(primary.name, 'writes'))]);
 }
 
 /** The time that the fault phase lasts after a single play. */

@@ -12,10 +12,13 @@
  * After EIO a process cannot know what its file holds. A panic is the standard way to stop, as in databases.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
-import { msg, type StructuredMessage } from '../../base/message.ts';
+import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
 import { logLineDetail, type ViolationContext } from '../../trace/violation.ts';
-import { noFailure, type ProcessHost } from '../machines/process.ts';
+import { ProgramError } from '../machines/datagrams.ts';
+import { type asError, noFailure, type ProcessHost } from '../machines/process.ts';
+import { isBug } from '../machines/thrown.ts';
+import { locate } from '../world/location.ts';
 
 /** An error of a program, as its runtime describes it. */
 export interface ProgramFailure {
@@ -58,9 +61,7 @@ export function checkExit(host: ProcessHost, { code, uncaught, isChild = false }
   const { message, context } = error ?? describeExit(host, code);
   const reason = error?.text ?? msg('process/exit-code', 'it exited with code {code}', { code });
   if (!isChild) host.root.exitCause = { reason, context };
-  const sinceNs = Math.max(host.startedAtNs, world.scheduler.nowNs - shutdownNs);
-  const hasHadEio = !machine.isClient && machine.disk.ioErrorNs >= sinceNs;
-  const isCrash = error?.isBug === true || (uncaught?.hasEscaped === true && !hasHadEio);
+  const isCrash = error?.isBug === true || (uncaught?.hasEscaped === true && !hasHadEio(host));
   // Nothing restarts a workload's client, so its exit would silently end the test's requests.
   const mayExit = code === 0 || isChild || host.isTerminating || (world.hasHadFault && !machine.isClient);
   if (isCrash || !mayExit) {
@@ -71,7 +72,40 @@ export function checkExit(host: ProcessHost, { code, uncaught, isChild = false }
     if (!isChild) host.root.hasCrashed = true;
     return world.report(noFailure, message, { ...context, details });
   }
-  if (code === 0 || host.isTerminating) return;
+  if (code !== 0 && !host.isTerminating) noteExit(host, reason, context, isChild);
+}
+
+/**
+ * Checks an error that has ended a callback program. Such a program has `exit` to give up with, so only its
+ * disk can excuse an error: EIO as in the table, and any failed call while the program boots.
+ */
+export function checkThrown(
+  host: ProcessHost,
+  error: ReturnType<typeof asError>,
+  hasDiskFailedBoot: boolean,
+): void {
+  const isExcused =
+    (hasDiskFailedBoot || hasHadEio(host)) && !isBug(error) && !(error instanceof ProgramError);
+  if (!isExcused) return host.reportUncaught(error);
+  const reason = `${error.name}: ${error.message.split('\n')[0]}`;
+  const context = host.causeOfFailure(locate(error.stack), { error: error.name });
+  host.exitCause = { reason, context };
+  noteExit(host, reason, context, false);
+}
+
+function hasHadEio({ world, machine, startedAtNs }: ProcessHost): boolean {
+  const sinceNs = Math.max(startedAtNs, world.scheduler.nowNs - shutdownNs);
+  return !machine.isClient && machine.disk.ioErrorNs >= sinceNs;
+}
+
+/** Records an exit that is no violation as a fact of the run. */
+function noteExit(
+  host: ProcessHost,
+  reason: MessageField,
+  context: ViolationContext,
+  isChild: boolean,
+): void {
+  const { world, machine } = host;
   const service = world.lanes[machine.number]?.group ?? host.name;
   world.warn(
     isChild

@@ -23,6 +23,7 @@ import { ProgramError } from '../../run/machines/datagrams.ts';
 import { type Process, type ProcessHost, refused, type Runtime } from '../../run/machines/process.ts';
 import type { NodeStatus } from '../../run/machines/status.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
+import { checkThrown } from '../../run/verdict/nothing_crashes.ts';
 import { warnOfSharedVariables } from '../../run/verdict/tested_something.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
 import { withoutGuard } from '../../world/guard.ts';
@@ -173,7 +174,8 @@ const optionsSchema = z
  * Runs a program on several machines. Throws UsageError for an invalid option.
  *
  * The global timers, clocks and random values are the machine's. The program's function may be async, and
- * messages and requests then wait until it has returned. An unhandled rejection is a crash.
+ * messages and requests then wait until it has returned. An uncaught error or an unhandled rejection is a
+ * crash, unless the disk has just returned EIO or has failed the boot. The program then starts again.
  *
  * Each boot has new instances of the program's modules, so their variables are the memory of one process. For
  * that, detcd evaluates the code that has made the scenario again. If it cannot, a run that restarts the
@@ -311,6 +313,9 @@ function callbackRuntime<Running extends Program>(
         },
       };
       const process = new CallbackProcess<Running>(host, loop, group, () => status);
+      const { faultsHit } = host.machine.disk;
+      host.checkThrown = (error) =>
+        checkThrown(host, error, process.program === null && host.machine.disk.faultsHit > faultsHit);
       loop.run(() => process.boot(start(withSourceLines(machine, host))));
       return process;
     },

@@ -1,20 +1,27 @@
 /** The whole-file API that callback programs have on their machine's disk. */
 import { fromBytes, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
+import { DiskError, type DiskErrorCode } from '../../../core/ports.ts';
 import { describeValue } from '../../base/input.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
+import type { VirtualFile } from '../../world/disk/files.ts';
 import { type EventLoop, ProgramPromise } from './event_loop.ts';
 
 type Callback = (error: string | null) => unknown;
 
 /**
  * The machine's files. A write is readable at once, but is certain to survive a power loss only after `sync`
- * has completed. After a failed sync the disk's contents are unknown, so a careful program stops serving.
+ * has completed.
+ *
+ * A write never throws a disk error (EIO or ENOSPC). The file's next `sync` reports it, and until then,
+ * appends to that file are dropped and reads of it throw. After a failed sync the file's contents are
+ * unknown, so a careful program stops serving.
+ *
  * Methods throw ProgramError for a name that contains "/", and `truncate`, `rename` and `sync` also for a
  * missing file.
  */
 export interface Files {
-  /** Returns the whole file, or null if it does not exist. */
+  /** Returns the whole file, or null if it does not exist. A disk error is thrown, with its `code`. */
   readonly read: (path: string) => Uint8Array | null;
   /** Like `read`, but decodes UTF-8. */
   readonly readText: (path: string) => string | null;
@@ -66,6 +73,13 @@ function syncError(code: string, path: string, { stack = '' }: Error): Error {
 /** Returns the files of a process's machine. */
 export function filesOf(host: ProcessHost, loop: EventLoop): Files {
   const { disk } = host.machine;
+  /** The files to which a write of this process has failed, until it has been told so. */
+  const failures = new Map<VirtualFile | null, DiskErrorCode>();
+  const store = (path: string, offsetBytes: number, bytes: Uint8Array): void => {
+    const error = disk.write(path, offsetBytes, bytes);
+    if (error === null) failures.delete(disk.fileAt(path));
+    else failures.set(disk.fileAt(path), error);
+  };
   const checkName = (method: string, path: string): void => {
     host.checkRunning();
     checkFileName(method, path);
@@ -77,6 +91,9 @@ export function filesOf(host: ProcessHost, loop: EventLoop): Files {
   };
   const read = (path: string): Uint8Array | null => {
     checkName('read', path);
+    const failure = failures.get(disk.fileAt(path));
+    if (failure === 'EIO') disk.noteIoError();
+    if (failure !== undefined) throw new DiskError(failure, path, 'write');
     const size = disk.sizeBytes(path);
     return size < 0 ? null : disk.read(path, 0, size);
   };
@@ -94,10 +111,13 @@ export function filesOf(host: ProcessHost, loop: EventLoop): Files {
     // Wait for both the file sync and the directory sync, which may complete in either order.
     let failed: string | null = null;
     let left = 2;
+    const file = disk.fileAt(path);
     const finish = loop.context.bind(then);
     const done: Callback = (error) => {
       failed ??= error;
       if (--left > 0) return;
+      if (failed !== null) failures.delete(file);
+      if (failed === 'EIO') disk.noteIoError();
       host.boundary('synced', path);
       loop.run(() => finish(failed));
     };
@@ -118,12 +138,16 @@ export function filesOf(host: ProcessHost, loop: EventLoop): Files {
         disk.truncate(path, bytes.length);
         host.boundary('truncate', path);
       }
-      disk.write(path, 0, bytes);
+      store(path, 0, bytes);
       host.boundary('write', path);
     },
     append(path, content) {
       checkName('append', path);
-      disk.write(path, Math.max(0, disk.sizeBytes(path)), bytesOf(content));
+      const [file, bytes] = [disk.fileAt(path), bytesOf(content)];
+      const failure = failures.get(file);
+      // These bytes would follow a gap that the program knows nothing of.
+      if (file !== null && failure !== undefined) file.writeError = failure;
+      else store(path, file?.size ?? 0, bytes);
       host.boundary('write', path);
     },
     truncate(path, sizeBytes) {

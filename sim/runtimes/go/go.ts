@@ -6,7 +6,6 @@ import { statSync } from 'node:fs';
 import * as z from 'zod';
 import { checkInput, syncFunction, UsageError } from '../../base/input.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { targetsOf } from '../../faults/strategies/default_nemesis.ts';
 import { findProgram } from '../../host/host_paths.ts';
 import { writeFiles } from '../../host/program_files.ts';
 import { defaultOpenFilesMax } from '../../world/descriptors.ts';
@@ -22,7 +21,7 @@ import { Supervision } from '../supervision.ts';
 import { forwardPorts } from '../forwarded_ports.ts';
 import { buildGo, isReleased } from './build.ts';
 import type { Substitution } from './linux_files.ts';
-import { preemptionStrategies } from './preemption.ts';
+import { defaultPreemptionStrategies } from './preemption.ts';
 import { describeCrash, GoRuntime, mountModule, releaseGoProcesses, reportHandlerCrash } from './runtime.ts';
 import { goTasksName } from '../go_tasks.ts';
 
@@ -167,7 +166,7 @@ function createInstance(
   options: GoOptions,
   subject: string,
 ): ServiceInstance<undefined> {
-  const { world, machines, nemesisOptions } = context;
+  const { world, machines } = context;
   const { restart, graceMs, openFilesMax = defaultOpenFilesMax, mayFail = false, absent = [] } = options;
   forwardPorts(context, options.forward);
   const names = machines.map((number) => world.nameOf(number));
@@ -217,15 +216,8 @@ function createInstance(
     writeFiles('go', host, settings.get(world.nameOf(number))?.files ?? {});
   }
   return {
-    strategies(createNemesis) {
-      if (nemesisOptions === null) return [];
-      const nemesis = createNemesis(`preempt/${context.name}`);
-      const { generic } = targetsOf(nemesis, nemesisOptions);
-      return preemptionStrategies(
-        nemesis,
-        machines.filter((machine) => generic.includes(machine)),
-      );
-    },
+    strategies: (createNemesis) =>
+      defaultPreemptionStrategies(createNemesis(`preempt/${context.name}`), machines),
     finalReads: () => supervision.reportUnreachable(absent),
     dispose: () => releaseGoProcesses(world),
   };

@@ -1,6 +1,7 @@
 /** The strategies that inject `preempt` faults by default. They run alongside the scenario's nemesis. */
 import { durationMsMax } from '../../../core/limits.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
+import { targetsOf } from '../../faults/strategies/default_nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
 import type { WorkloadContext } from '../../run/workload/workload_program.ts';
 import type { Script } from '../../world/script.ts';
@@ -19,9 +20,25 @@ const intensities = [
 ] as const;
 
 /** Preempts the goroutines of these machines for most of the fault phase, in three seeds out of four. */
-export function preemptionStrategies(nemesis: Nemesis, machines: readonly number[]): Strategy[] {
+export function preemptionStrategies(
+  nemesis: Nemesis,
+  machines: readonly number[],
+  isTarget = (_machine: number) => true,
+): Strategy[] {
   const row = { name: 'preemption', families: ['preemption'], isDrawn: nemesis.random.chance(3, 4) };
-  return machines.map((machine) => ({ ...row, run: () => preemptRepeatedly(nemesis, machine) }));
+  return machines.map((machine) => ({
+    ...row,
+    *run() {
+      if (isTarget(machine)) yield* preemptRepeatedly(nemesis, machine);
+    },
+  }));
+}
+
+/** Returns the same rows for the default nemesis, which stalls only its targets. */
+export function defaultPreemptionStrategies(nemesis: Nemesis, machines: readonly number[]): Strategy[] {
+  const isTarget = (machine: number): boolean =>
+    targetsOf(nemesis, nemesis.internals.strategies.selection).generic.includes(machine);
+  return preemptionStrategies(nemesis, machines, isTarget).map((row) => ({ ...row, isDefault: true }));
 }
 
 function* preemptRepeatedly(nemesis: Nemesis, machine: number): Script {
@@ -76,5 +93,5 @@ export function testPreemptionStrategies(
         });
     yield* [];
   }
-  return [{ name: 'preemption', isDrawn: true, run }];
+  return [{ name: 'preemption', isDrawn: true, isDefault: true, run }];
 }

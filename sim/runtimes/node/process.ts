@@ -290,6 +290,14 @@ export class NodeProcess {
     this.system.send.post(this.registerOnce(this.awaited(work)), delayNs);
   }
 
+  /** Spends time in a blocking call. Only a worker thread can wait. A main thread runs ahead of the world. */
+  block(durationNs: number): void {
+    if (durationNs <= 0) return;
+    if (this.spec.child?.thread === undefined)
+      [this.nowNs, this.wallMs] = this.system.call.runAhead(durationNs);
+    else Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, durationNs / nsPerMs);
+  }
+
   /** Wraps `work`, and keeps the process alive until the wrapper is called. */
   awaited<Args extends unknown[]>(work: (...args: Args) => unknown): (...args: Args) => void {
     const handle: ActiveHandle = { what: 'operation' };

@@ -3,6 +3,7 @@
  */
 import { StringDecoder } from 'node:string_decoder';
 import { partitionPoint } from '../../../core/base/binary_search.ts';
+import { nsPerMs } from '../../../core/limits.ts';
 import type { LogLevel } from '../../../core/ports.ts';
 import { reportObstacle } from '../../run/machines/obstacles.ts';
 import { LineSplitter } from '../../run/machines/line_splitter.ts';
@@ -186,6 +187,11 @@ function timerCalls(process: RemoteProcess) {
     setTimer(callback: CallbackId, delayNs: number): void {
       armed.add(callback);
       host.setTimer(delayNs, () => armed.delete(callback) && process.invoke(callback));
+    },
+    /** See `ProcessHost.runAhead`. Returns what the process's clocks show afterwards. */
+    runAhead(durationNs: number): [nowNs: number, wallMs: number] {
+      host.runAhead(durationNs);
+      return [host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs))];
     },
     noteTimeout: (delayNs: number): void => host.noteTimeout(delayNs),
     beginTimer: (): void => host.world.heartbeats.beginTimer(host.machine.number),

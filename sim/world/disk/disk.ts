@@ -150,7 +150,7 @@ export class VirtualDisk implements Disk {
    */
   ioErrorNs = -1;
   /**
-   * Whether a program has made a sync that takes no virtual time, and so cannot hang.
+   * Whether a program has made a blocking sync, which completes at once and so cannot hang.
    * @internal
    */
   hasInstantSyncs = false;
@@ -184,12 +184,14 @@ export class VirtualDisk implements Disk {
     this.faultStreams = new FaultStreams(random);
   }
 
-  write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
+  /** Returns the error that the file's next sync will report because of this write, or null. */
+  write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): DiskErrorCode | null {
     if (offsetBytes < 0 || !Number.isSafeInteger(offsetBytes))
       throw new AssertionError(`cannot write to ${path} at the invalid offset ${offsetBytes}`);
     const file = this.names.file(path) ?? this.names.add(path, new VirtualFile());
     const error = this.writeFile(file, path, offsetBytes, written);
     if (error !== null) file.writeError = error;
+    return error;
   }
 
   /**
@@ -493,13 +495,20 @@ export class VirtualDisk implements Disk {
 
   /**
    * Completes the pending syncs of one file or directory immediately. This supports blocking calls such as
-   * `fsyncSync`, during which no virtual time passes.
+   * `fsyncSync`, during which no other event can happen.
    */
   completeSyncsOf(target: Node): SyncCompletion[] {
     const syncs = this.syncs.filter((sync) => sync.target === target);
-    // The blocking call has not waited for its sync after all.
-    if (syncs.some((sync) => this.isSlow(sync))) this.faultCounts.slowSyncs--;
     return syncs.flatMap(({ id }) => this.completeSync(id) ?? []);
+  }
+
+  /**
+   * Returns the time that the last sync of a file or directory has left, or 0 unless a fault slows it.
+   * @internal
+   */
+  slowSyncNs(target: Node): number {
+    const sync = this.syncs.findLast((each) => each.target === target);
+    return sync !== undefined && this.isSlow(sync) ? sync.doneNs - this.host.nowNs() : 0;
   }
 
   /** Draws how much longer a read takes because of the `readDelayNs` fault. */

@@ -377,8 +377,11 @@ export class FileSystem {
     return inodeOf(node).type !== 'device' && this.disk.isDurable(node, ancestorsOf(node));
   }
 
-  /** Like `fsync`, but no virtual time passes, as a blocking call needs. Throws FileError if it fails. */
-  fsyncNow(descriptor: number, kind: SyncKind = 'fsync'): void {
+  /**
+   * Like `fsync`, but it completes at once, as a blocking call needs. Returns the nanoseconds that it would
+   * have taken if the disk is slow, and otherwise 0. Throws FileError if it fails.
+   */
+  fsyncNow(descriptor: number, kind: SyncKind = 'fsync'): number {
     const { owner } = this;
     // Assume EIO until the sync reports a result. On a stalled disk it never does.
     let failure = 'EIO' as DiskErrorCode | null;
@@ -386,11 +389,13 @@ export class FileSystem {
     this.disk.hasInstantSyncs = true;
     this.startSync(node, scope, (error) => (failure = error));
     owner.boundary('sync', pathOf(node));
+    const slowNs = this.disk.slowSyncNs(node);
     for (const each of this.disk.completeSyncsOf(node))
       owner.machine.onSyncComplete(each, owner.machine.cause);
     if (failure === 'EIO') this.disk.noteIoError();
     if (failure !== null) throw new FileError(failure, 'fsync');
     owner.boundary('synced', pathOf(node));
+    return slowNs;
   }
 
   /** Returns the target of a sync, after storing the changes that were made through its mappings. */

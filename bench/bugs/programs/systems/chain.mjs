@@ -28,7 +28,7 @@ function replica(machine, bug) {
     const early =
       (bug === 'tail-acks-early' && next === undefined) || (bug === 'head-passes-early' && at === 0);
     if (early) done();
-    disk.sync('log', early ? () => {} : done);
+    disk.sync('log', (error) => (error === null ? early || done() : machine.exit(1)));
   };
   const resend = () => {
     pass();

@@ -53,7 +53,7 @@ export class ThreadPool {
     });
   }
 
-  /** Runs a request on the calling thread, as the `Sync` functions do. No virtual time passes. */
+  /** Runs a request on the calling thread, as the `Sync` functions do. Only a slow sync takes time. */
   runBlocking<Result>(steps: Steps<Result>): Result {
     let step = steps.next();
     while (step.done !== true) {
@@ -61,6 +61,7 @@ export class ThreadPool {
       if (typeof wait === 'number') step = steps.next();
       else {
         const result = this.process.system.call.file(['fsyncNow', [wait.descriptor, wait.syscall]]);
+        if ('value' in result) this.process.block(result.value as number);
         step = 'code' in result ? steps.throw(fileError(result.code, wait.syscall)) : steps.next();
       }
     }

@@ -159,7 +159,7 @@ export class SqliteSystemCalls {
       this.transfer(descriptor, vectors, result, (buffer, offset) =>
         this.files.write(descriptor, new Uint8Array(buffer), offset),
       ),
-    fd_sync: (descriptor: number) => this.files.fsyncNow(descriptor),
+    fd_sync: (descriptor: number) => this.process.block(this.files.fsyncNow(descriptor)),
     __syscall_ftruncate64: (descriptor: number, size: bigint) => {
       if (this.walIndexes.has(descriptor)) this.process.system.send.discardShared(descriptor);
       this.files.ftruncate(descriptor, Number(size));

@@ -88,9 +88,7 @@ export function createInstance(
             percent: failpointsPercent,
             electionMs: clusterState.timing.electionMs,
           })),
-      ...(context.nemesisOptions === null || cluster.clients.length === 0
-        ? []
-        : leaseStrategies(createNemesis('leases'), cluster.clients, context.nemesisOptions)),
+      ...(cluster.clients.length === 0 ? [] : leaseStrategies(createNemesis('leases'), cluster.clients)),
     ],
     recoveryGoals: (step, workloadContinues) => recovery.goals(step, workloadContinues),
     checkMajority: (state, isRoutine) => recovery.bareMajority(state, isRoutine),

@@ -16,11 +16,7 @@
  */
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
-import {
-  choosesStrategies,
-  type NemesisOptions,
-  targetsOf,
-} from '../../../faults/strategies/default_nemesis.ts';
+import { choosesStrategies, targetsOf } from '../../../faults/strategies/default_nemesis.ts';
 import type { BackgroundStrategy } from '../../../faults/strategy.ts';
 import type { Boundary } from '../../../world/boundaries.ts';
 import type { Script } from '../../../world/script.ts';
@@ -36,14 +32,10 @@ const lossesMax = 6;
 const successfulWrite = /^(?:put|txn)$/;
 
 /** Returns the rows for the table of strategies. They obey the options of the default nemesis. */
-export function leaseStrategies(
-  nemesis: Nemesis,
-  clients: readonly ClientActor[],
-  options: NemesisOptions,
-): BackgroundStrategy[] {
+export function leaseStrategies(nemesis: Nemesis, clients: readonly ClientActor[]): BackgroundStrategy[] {
   const { random, internals } = nemesis;
-  const { all } = targetsOf(nemesis, { machines: clients.map(({ name }) => name), ...options });
-  const targets = clients.filter(({ endpoint }) => all.includes(endpoint));
+  /** Known only once the default nemesis has started. */
+  let targets: readonly ClientActor[] = [];
   const everyClient = clients.map(({ endpoint }) => endpoint);
   const ttlMsOf = (machine: number): number =>
     targets.find(({ endpoint }) => endpoint === machine)?.heldTtlMs ?? Infinity;
@@ -97,10 +89,15 @@ export function leaseStrategies(
   }
   // Each has two of any four consecutive seeds, so that even a small test has both.
   const pauses = (internals.seedNumber + 1) % 4 >= 2;
-  const isDrawn = (hasSeed: boolean): boolean =>
-    targets.length > 0 && (hasSeed || choosesStrategies(options));
+  function* playIf(hasSeed: boolean, play: () => Script): Script {
+    const options = internals.strategies.selection;
+    const { all } = targetsOf(nemesis, { machines: clients.map(({ name }) => name), ...options });
+    targets = clients.filter(({ endpoint }) => all.includes(endpoint));
+    if (targets.length > 0 && (hasSeed || choosesStrategies(options))) yield* play();
+  }
+  const shared = { isDrawn: true, isDefault: true } as const;
   return [
-    { name: 'pause-past-lease', families: ['pause'], isDrawn: isDrawn(pauses), run: pausePastLease },
-    { name: 'lost-acquire', families: ['network'], isDrawn: isDrawn(!pauses), run: loseAcquires },
+    { ...shared, name: 'pause-past-lease', families: ['pause'], run: () => playIf(pauses, pausePastLease) },
+    { ...shared, name: 'lost-acquire', families: ['network'], run: () => playIf(!pauses, loseAcquires) },
   ];
 }

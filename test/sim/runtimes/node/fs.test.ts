@@ -240,6 +240,63 @@ describe('faults', () => {
   });
 });
 
+describe('a blocking sync', { tags: 'slow' }, () => {
+  const save = "require('fs').writeFileSync('/data/a', 'a', { flush: true })";
+  const slowDisk = (syncMinMs: number): Scenario => ({
+    *nemesis(nemesis: Nemesis) {
+      if (syncMinMs > 0) nemesis.slowDisk('a', { syncMinMs });
+      yield* nemesis.sleep(10_000);
+    },
+  });
+
+  it.each([0, 500])('takes %i ms, for the clock, the timers and a client', (ms) => {
+    const server = `require('net').createServer((socket) => {
+      const startMs = Date.now(), since = () => Math.round((Date.now() - startMs) / 100) * 100;
+      setTimeout(() => console.log('earlier timer', since()), 1);
+      ${save}; ${save};
+      setTimeout(() => console.log('later timer', since()), 100);
+      socket.end(String(since()));
+    }).listen(80);`;
+    const client = `setTimeout(() => {
+      const startMs = Date.now();
+      require('net').connect(80, 'a').on('data', (text) => console.log('client ' + text, Math.round((Date.now() - startMs) / 100) * 100));
+    }, 1000);`;
+    const { lines } = simulated({ 'a.js': server, 'b.js': client }, (program) => ({
+      machines: { a: program('a.js'), b: program('b.js') },
+      ...slowDisk(ms),
+    }));
+    expect(lines.toSorted()).toEqual([
+      `client ${2 * ms} ${2 * ms}`,
+      `earlier timer ${2 * ms}`,
+      `later timer ${2 * ms + 100}`,
+    ]);
+  });
+
+  it('in a worker thread delays only that thread', () => {
+    const body = `await sleep(1000);
+      const code = ${JSON.stringify(`const at = Date.now(); ${save}; console.log('worker', Date.now() - at >= 500);`)};
+      new (require('worker_threads').Worker)(code, { eval: true });
+      await sleep(300);
+      console.log('main');`;
+    expect(run(body, slowDisk(500))).toEqual(['main', 'worker true']);
+  });
+
+  it('does not let the next process see an earlier time', () => {
+    const source = `console.log(Date.now()); setTimeout(() => { ${save}; console.log(Date.now()); }, 1000);`;
+    const { lines } = simulated({ 'a.js': source }, (program) => ({
+      machines: { a: program('a.js') },
+      *nemesis(nemesis: Nemesis) {
+        nemesis.slowDisk('a', { syncMinMs: 2000 });
+        yield* nemesis.sleep(1500);
+        nemesis.kill('a');
+        nemesis.restart('a');
+        yield* nemesis.sleep(5000);
+      },
+    }));
+    expect([lines.length, lines]).toEqual([4, lines.toSorted()]);
+  });
+});
+
 describe('the default nemesis', () => {
   const failuresOf = (source: string, family: FaultFamily) =>
     simulated(

@@ -3,6 +3,7 @@ import assert from 'node:assert';
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../../../core/client/keys.ts';
 import { recipeLock } from '../../../../scenarios/etcd/recipe_lock.ts';
+import { defaultNemesis } from '../../../../sim/faults/strategies/default_nemesis.ts';
 import { describeTrigger } from '../../../../sim/faults/trigger.ts';
 import { completeScenario } from '../../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../../sim/run/run.ts';
@@ -153,6 +154,20 @@ describe('a client', { tags: 'slow' }, () => {
     };
     expect(losses([])).not.toEqual([]);
     expect(losses(['c1'])).toEqual([]);
+  });
+
+  it.each([
+    ['pause-past-lease', 'pause'],
+    ['lost-acquire', 'deafClient'],
+  ])('gets %s from a script too, if that calls the default nemesis', (name, kind) => {
+    const kindsWith = (exempt: string[]) =>
+      simulate({
+        workload: holder,
+        nemesis: defaultNemesis({ strategies: [name], exempt }),
+      }).info.faultSchedule.map((fault) => fault.kind);
+    expect(kindsWith(['c1'])).toEqual([]);
+    expect(kindsWith([])).toContain(kind);
+    expect(simulate({ workload: holder }).info.faultSchedule).toEqual([]);
   });
 
   it("is no second holder if it learns of its lock only after its lease's end", () => {
