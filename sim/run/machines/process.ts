@@ -533,7 +533,7 @@ export class ProcessHost {
    * those of 1 s to 5 min, and liveness deadlines allow for them. It does not change the run.
    */
   noteTimeout(delayNs: number): void {
-    this.world.timeouts.add(delayNs);
+    this.world.timeouts.add(delayNs, this.machine.number);
   }
 
   /** Calls back in an event of its own, after a delay in true time. */

@@ -54,6 +54,6 @@ export function livenessDeadlineMs(
 ): number {
   const endNs = Math.max(faultsEndNs, outageEndNs);
   const faultsMs = Math.max(scenarioDurationMs, 1000 * Math.ceil(endNs / nsPerSecond));
-  const timeoutsMs = Math.min(4 * timeouts.longestMs, timeoutsMsMax);
+  const timeoutsMs = Math.min(4 * timeouts.longestOfUserMs, timeoutsMsMax);
   return Math.max(deadlineMsMin, 3 * faultsMs, timeoutsMs + reconnectMs);
 }

@@ -76,6 +76,8 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     if (databaseSize !== undefined)
       for (const { number, disk } of processes)
         disk.paddingNs = (path) => databaseSize.onSync(number, path, this.leader());
+    // Upstream etcd has timers of minutes, but a property must have the same deadline on both etcds.
+    for (const { number } of processes) world.timeouts.serviceMachines.add(number);
     // Operation 0 stands for requests that belong to no client.
     world.nextOperationId();
     this.history = new CallHistory(options.clients, () => world.nextOperationId());

@@ -43,6 +43,17 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(summary.operations.ok).toBeGreaterThan(0);
   });
 
+  it("gives a property the built-in etcd's deadline, whatever timers the members set", () => {
+    const scenario = loader.load('lease-holders');
+    const stuck = { ...scenario, eventually: { never: () => false } };
+    const [builtIn, upstream] = [{}, { etcd: '3.6' }].map(
+      (edits) =>
+        runScenario({ scenario: stuck, seed: '1', members: 1, clients: 1, durationMs: 1000, ...edits }).info,
+    );
+    for (const info of [builtIn, upstream]) expect(violatedIn(info)).toEqual(['eventually/never']);
+    expect(upstream.summary.virtualNs).toBeLessThan(2 * builtIn.summary.virtualNs);
+  });
+
   it('repairs a torn WAL record', () => {
     let repairs = 0;
     const scenario: EtcdScenario = {
