@@ -32,6 +32,8 @@ export interface Passage {
   readonly keywords?: string;
   /** In a reference, the identifier, flag or command that it documents. */
   readonly name?: string;
+  /** Set for a definition in the glossary. */
+  readonly isTerm?: true;
 }
 
 /** Returns the anchor that GitHub gives the first heading with this text. */
@@ -84,7 +86,7 @@ function definitionsIn(token: Token): string[] {
     : [];
 }
 
-/** Splits a document at its headings. In a reference, each listed member or flag is a passage too. */
+/** Splits a document at its headings. A reference's members and flags, and the glossary's terms, are passages too. */
 export function passagesOf(markdown: string, isReference = false): Passage[] {
   const anchorOf = uniqueAnchors();
   const passages: { -readonly [Key in keyof Passage]: Passage[Key] }[] = [];
@@ -96,12 +98,15 @@ export function passagesOf(markdown: string, isReference = false): Passage[] {
     const definitions = isReference ? definitionsIn(token) : [];
     const keywords = /^<!-- keywords: (.*) -->/.exec(token.raw)?.[1];
     const last = passages.at(-1);
+    const term = last?.heading === 'Glossary' ? /^\*\*(.+?)\.\*\*/.exec(token.raw)?.[1] : undefined;
     if (depth <= 3) {
       const named = isReference && { name: text.replace('()', '') };
       passages.push({ depth, heading: text, anchor, text: '', code: '', ...named });
     } else if (last === undefined) continue;
     else if (keywords !== undefined) last.keywords = keywords;
     else if (token.type === 'code') last.code += `${(token as Tokens.Code).text}\n`;
+    else if (term !== undefined)
+      listed.push({ ...last, depth: 4, heading: term, text, code: '', keywords: '', isTerm: true });
     else if (definitions.length === 0) last.text = `${last.text} ${text}`.trim();
     else
       for (const definition of definitions) {

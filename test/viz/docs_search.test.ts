@@ -2,7 +2,7 @@
 import { beforeAll, expect, it } from 'vitest';
 import { passagesOf } from '../../cli/docs/markdown.ts';
 import { DocsSite } from '../../cli/docs/site.ts';
-import { DocsSearch, type SearchablePage } from '../../viz/docs/search.ts';
+import { describeNoHits, DocsSearch, type SearchablePage } from '../../viz/docs/search.ts';
 
 let search: DocsSearch;
 const pagesFor = (query: string): string[] =>
@@ -77,6 +77,26 @@ it.each(['workload', 'shrink', 'replay', 'seeds'])(
 
 it.each(['changelog', 'architecture', 'contributing'])('leaves out the page "%s"', (name) => {
   expect(pagesFor(name).join().toLowerCase()).not.toContain(name);
+});
+
+it.each([
+  ['what is a quorum', 'Quorum'],
+  ['what is a WAL', 'WAL'],
+  ['what is a knob', 'Knob'],
+  ['how do I upgrade detcd', 'Upgrade detcd'],
+])('answers "%s" with its own passage', (query, heading) => {
+  expect(
+    search
+      .find(query)
+      .slice(0, 2)
+      .map((hit) => hit.heading),
+  ).toContain(heading);
+});
+
+it('says that the docs are in English only to a reader who wrote in another script', () => {
+  const queries = ['如何安装', 'установка', 'zzzzé'];
+  expect(queries.flatMap((query) => search.find(query))).toHaveLength(0);
+  expect(queries.map((query) => describeNoHits(query).includes('in English'))).toEqual([true, true, false]);
 });
 
 it('lists a page at most twice, and marks the matching words', () => {

@@ -31,6 +31,8 @@ interface Passage {
   readonly keywords?: string;
   /** In the reference, the identifier, flag or command that it documents. */
   readonly name?: string;
+  /** Set for a definition in the glossary. */
+  readonly isTerm?: true;
 }
 
 export interface SearchHit {
@@ -81,6 +83,9 @@ const weights = {
   /** The passage documents an identifier in the query, or the one that is the whole query. */
   mentioned: 2,
   named: 10_000,
+  /** A glossary's term, if the query asks for a definition, and otherwise. */
+  definition: 1.5,
+  term: 0.6,
 };
 
 /** Matches code, but no English word: `graceMs`, `DETCD_SEED`, `--jobs`, `node()` or `nemesis.kill`. */
@@ -132,11 +137,15 @@ export class DocsSearch {
       .filter((word) => codePattern.test(word))
       .map(nameIn);
     const matches = this.matchesOf(stems);
+    const termWeight = /^what(?: is| are|'s) |\b(?:means?|meaning|defin\w+)\b/i.test(query)
+      ? weights.definition
+      : weights.term;
     for (const match of matches) {
       const name = match.passage.name?.toLowerCase() ?? ' ';
       // A name such as `--from` has only stop words, and so no score yet.
       if (name === named) match.score += weights.named / match.passage.depth;
       else if (mentioned.includes(name)) match.score *= weights.mentioned;
+      if (match.passage.isTerm) match.score *= termWeight;
       match.score *= match.passage.page.weight * (match.passage.isTop ? weights.top : 1);
     }
     const candidates = bestFirst(matches).slice(0, candidatesMax);
@@ -224,4 +233,12 @@ function excerptOf(text: string, stems: readonly string[]): string[] {
     if (isMatch(part)) pieces.push(part, '');
     else pieces[pieces.length - 1] += part;
   return pieces;
+}
+
+/** Describes a search without hits. A reader who wrote in another script learns that the docs are in English. */
+export function describeNoHits(query: string): string {
+  if (/\p{Script=Han}/u.test(query))
+    return '文档只有英文版，请用英文搜索，例如 install。The docs are in English.';
+  const isLatin = !/[^\P{L}\p{Script=Latin}]/u.test(query);
+  return `No page matches “${query}”. ${isLatin ? 'Try other words.' : 'The docs are in English.'}`;
 }

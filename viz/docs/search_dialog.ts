@@ -1,6 +1,6 @@
 /** The dialog that searches the docs. It fetches the index when it is first opened. */
 import { h, replaceChildren } from '../drawing/dom.ts';
-import { DocsSearch, type SearchablePage, type SearchHit } from './search.ts';
+import { describeNoHits, DocsSearch, type SearchablePage, type SearchHit } from './search.ts';
 
 export class SearchDialog {
   private readonly root: string;
@@ -54,7 +54,7 @@ export class SearchDialog {
       query === ''
         ? 'Type to search the tutorials, the guides and the reference.'
         : hits.length === 0
-          ? `No page matches “${query}”. Try other words.`
+          ? describeNoHits(query)
           : `Best matches: ${hits.length}`;
   }
 
