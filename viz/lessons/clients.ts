@@ -23,6 +23,7 @@ import {
   sent,
   thereafter,
   laneNameAt,
+  findAll,
 } from './lesson.ts';
 
 // --- Lesson: reads with and without ReadIndex
@@ -162,10 +163,7 @@ export const readIndex: Lesson = {
         t`The read times out after ${between(run, at, shown)}. Without a majority, a member gives up availability to stay consistent. A serializable read would succeed, but be stale.`,
       assert: {
         claim: 'The read returned no value, and the run passed every check.',
-        holds: ({ run, at, shown }) =>
-          operationOf(run, shown)?.status !== Status.ok &&
-          run.info.verdict.passed &&
-          nsOf(run, shown) > nsOf(run, at),
+        holds: ({ run, shown }) => operationOf(run, shown)?.status !== Status.ok && run.info.verdict.passed,
       },
     },
   ],
@@ -312,7 +310,13 @@ export const quotaAlarm: Lesson = {
         t`After ${count(run, stored, at - 1, shown)} writes, a put gets the error “database space exceeded”. Old revisions stay until a compaction.`,
       assert: {
         claim: 'Each of the forty keys was written at least twice before the database was full.',
-        holds: ({ run, at, shown }) => count(run, stored, at - 1, shown) > 2 * 40,
+        holds: ({ run, at, shown }) => {
+          const byKey = Map.groupBy(
+            findAll(run, stored, at - 1, shown),
+            (each) => operationOf(run, each)?.key,
+          );
+          return byKey.size === 40 && byKey.values().every(({ length }) => length >= 2);
+        },
       },
     },
     {
@@ -351,7 +355,7 @@ export const quotaAlarm: Lesson = {
         'A delete only adds a tombstone at a new revision. Compaction frees pages, and defragmentation then rewrites each member’s file.',
       assert: {
         claim: 'The store was compacted before it was defragmented.',
-        holds: ({ run, at, shown }) => count(run, returns(succeeded('compact')), at, shown) === 1,
+        holds: ({ run, at }) => count(run, returns(succeeded('compact')), at, defragmented(run, at)) === 1,
       },
     },
     {
@@ -372,9 +376,9 @@ export const quotaAlarm: Lesson = {
         t`The alarm is replicated state, and does not end by itself. ${between(run, at, shown)} later it has been disarmed, and the next put succeeds.`,
       assert: {
         claim: 'No put succeeded between the first rejection and the disarming of the alarm.',
-        holds: ({ run, shown }) => {
-          const first = refused(run, -1);
-          return count(run, stored, first, shown) === 1 && first < shown;
+        holds: ({ run, at, shown }) => {
+          const disarmed = findAll(run, returns(succeeded('alarm')), at, shown).at(-1);
+          return disarmed !== undefined && count(run, stored, refused(run, -1), disarmed) === 0;
         },
       },
     },

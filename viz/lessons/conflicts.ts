@@ -18,6 +18,7 @@ import {
   sent,
   stateOf,
   thereafter,
+  commitOf,
 } from './lesson.ts';
 
 const leads = becomes('leader');
@@ -207,7 +208,12 @@ export const figure8: Lesson = {
         holds: ({ run, at, shown }) => {
           const leader = firstLeaderAt(run, at);
           const appends = event('append', (r, e) => laneOf(r, e) === leader);
-          return count(run, appends, at, shown) > 0;
+          const first = appends(run, at);
+          return (
+            first >= 0 &&
+            first < shown &&
+            commitOf(run, leader, shown) < arg(run, first, 'append', 'firstIndex')
+          );
         },
       },
     },

@@ -28,6 +28,7 @@ import {
   stateOf,
   thereafter,
   laneNameAt,
+  isolated,
 } from './lesson.ts';
 
 // --- Lesson: a leader is elected
@@ -239,13 +240,6 @@ export const splitVote: Lesson = {
 
 // --- Lesson: a partition with and without PreVote
 
-/** Returns the partitioned follower: the first member in the fault's `from` list. */
-function isolated(run: RunModel): number {
-  const partition = injected('partition')(run, -1);
-  const action = JSON.parse(run.trace.text(partition, 0)) as { readonly from: readonly number[] };
-  return action.from[0] ?? 0;
-}
-
 const onIsolated =
   (find: EventFinder): EventFinder =>
   (run, after) => {
@@ -364,13 +358,12 @@ export const preVote: Lesson = {
         t`It follows the leader, which stays in place. For the next ${between(run, at, shown)}, writes continue here, but stall without PreVote.`,
       assert: {
         claim: 'With PreVote the leader stayed and puts succeeded. Without it the leader stepped down.',
-        holds: (scene) => {
-          const { run, at, shown } = scene;
+        holds: ({ run, at, shown, runs: [other = run] }) => {
           const acknowledged = returns(({ status, kind }) => status === 0 && kind === 0);
           return (
-            count(run, becomes('leader'), at, shown) === 0 &&
+            !stepsDown(run, at, shown) &&
             count(run, acknowledged, at, shown) > 2 &&
-            laterStepDowns(scene) > 0
+            stepsDown(other, injected('heal')(other, -1), other.facts.eventAt(nsOf(run, shown)))
           );
         },
       },
@@ -385,13 +378,15 @@ function reachableLeader(run: RunModel, at: number): number {
   return found?.id ?? 0;
 }
 
-function laterStepDowns({ runs }: Scene): number {
-  const run = runs[0] as RunModel;
-  const healed = injected('heal')(run, -1);
-  return count(
-    run,
-    becomes('follower', (r, e) => laneOf(r, e) !== isolated(r)),
-    healed,
-    run.trace.length,
+/** Whether the leader at the event `at` becomes a follower by the event `last`. */
+function stepsDown(run: RunModel, at: number, last: number): boolean {
+  const leader = reachableLeader(run, at);
+  return (
+    count(
+      run,
+      becomes('follower', (_, each) => laneOf(run, each) === leader),
+      at,
+      last,
+    ) > 0
   );
 }

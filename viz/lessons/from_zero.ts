@@ -33,6 +33,7 @@ import {
   stateOf,
   thereafter,
   laneNameAt,
+  isolated,
 } from './lesson.ts';
 
 // --- Helpers that look up facts in a lesson's run
@@ -73,7 +74,6 @@ function minority(run: RunModel): readonly number[] {
   ).from;
 }
 
-const isolated = (run: RunModel): number => minority(run)[0] ?? 0;
 const names = (run: RunModel, lanes: readonly LaneId[]): string =>
   lanes.map((lane) => nameOf(run, lane)).reduce((before, name) => t`${before} and ${name}`);
 const alive = (run: RunModel, at: number): number =>
@@ -149,7 +149,7 @@ const agree: Lesson = {
         holds: ({ run, at }) =>
           laneNameAt(run, at) === 'c2' &&
           requestTarget(run, at) === isolated(run) &&
-          operationOf(run, at)?.result === 'x = 1' &&
+          operationOf(run, at)?.response['value'] === '1' &&
           holders(run, at, 2).length === 2,
       },
     },

@@ -405,11 +405,24 @@ export function commitOf(run: RunModel, lane: LaneId, at: number): number {
   return run.facts.stateAt(lane, at).commit ?? 0;
 }
 
-/** Counts the events that `find` matches in the range (after, last]. */
-export function count(run: RunModel, find: EventFinder, after: number, last: number): number {
-  let found = 0;
-  for (let at = find(run, after); at >= 0 && at <= last; at = find(run, at)) found++;
+/** Returns the events that `find` matches in the range (after, last]. */
+export function findAll(run: RunModel, find: EventFinder, after: number, last: number): number[] {
+  const found = [];
+  for (let at = find(run, after); at >= 0 && at <= last; at = find(run, at)) found.push(at);
   return found;
+}
+
+/** Counts those events. */
+export function count(run: RunModel, find: EventFinder, after: number, last: number): number {
+  return findAll(run, find, after, last).length;
+}
+
+/** Returns the first machine that the run's first partition cuts off. */
+export function isolated(run: RunModel): LaneId {
+  const { from } = JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as {
+    readonly from: readonly number[];
+  };
+  return from[0] ?? 0;
 }
 
 /** The operation of an invoke or return event. */

@@ -3,6 +3,7 @@ import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { LaneId } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { type InsidePlan, playedInside } from './inside_view.ts';
+import { Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
@@ -20,14 +21,14 @@ import {
   lastBefore,
   leaderAt,
   type Lesson,
-  nameOf,
-  nsOf,
   onItsLane,
   returns,
   sent,
   commitOf,
   thereafter,
   laneNameAt,
+  isolated,
+  stateOf,
 } from './lesson.ts';
 
 // --- Lesson: a write is replicated
@@ -70,11 +71,12 @@ export const replication: Lesson = {
         t`${laneNameAt(run, shown)} sends while it syncs. The paper does not forward: it redirects the client.`,
       assert: {
         claim: 'The leader sent the append before its own fsync completed.',
-        holds: ({ run, shown }) => {
-          const starts = event('syncStart', (r, e) => laneOf(r, e) === laneOf(run, shown));
-          const near = starts(run, shown - 12);
-          const end = event('syncDone', (r, e) => r.trace.causes[e] === near)(run, near);
-          return near >= 0 && end > shown;
+        holds: ({ run, at, shown }) => {
+          const walSynced = event(
+            'syncDone',
+            (_, each) => laneOf(run, each) === laneOf(run, shown) && run.trace.text(each, 0).endsWith('.wal'),
+          );
+          return laneOf(run, shown) === leaderAt(run, shown) && walSynced(run, at) > shown;
         },
       },
     },
@@ -102,7 +104,7 @@ export const replication: Lesson = {
       assert: {
         claim: 'One acknowledgement was enough.',
         holds: ({ run, at, shown }) =>
-          laneOf(run, at) === laneOf(run, shown) && run.trace.timesNs[at] === run.trace.timesNs[shown],
+          laneOf(run, at) === laneOf(run, shown) && count(run, delivered('MsgAppResp'), at, shown) === 0,
       },
     },
     {
@@ -147,10 +149,9 @@ export const replication: Lesson = {
       answer: 'It succeeds, because two of three are a majority. Appends to the third member are dropped.',
       assert: {
         claim: 'The put was acknowledged, and the partitioned member has not committed it.',
-        holds: ({ run, shown }) => {
-          const states = run.members.map(({ id }) => commitOf(run, id, shown));
-          return run.trace.arg(shown, 1) === 0 && Math.min(...states) < Math.max(...states);
-        },
+        holds: ({ run, shown }) =>
+          arg(run, shown, 'return', 'status') === Status.ok &&
+          commitOf(run, isolated(run), shown) < commitOf(run, leaderAt(run, shown), shown),
       },
     },
     {
@@ -175,16 +176,9 @@ export const replication: Lesson = {
         t`${laneNameAt(run, shown)} rejects an append that would leave a gap. The leader lowers nextIndex, and has filled the gap after ${between(run, at, shown)}.`,
       assert: {
         claim: 'The member that was partitioned appended the entries, and now has every committed entry.',
-        holds: ({ run, shown }) => {
-          const last = arg(run, shown, 'append', 'firstIndex') + arg(run, shown, 'append', 'count') - 1;
-          const leader = leaderAt(run, shown);
-          return (
-            run.trace.kinds[shown] === Kind.append &&
-            nameOf(run, leader) !== laneNameAt(run, shown) &&
-            last >= commitOf(run, leader, shown) &&
-            count(run, event('append'), shown - 1, shown) === 1
-          );
-        },
+        holds: ({ run, shown }) =>
+          laneOf(run, shown) === isolated(run) &&
+          (stateOf(run, isolated(run), shown).lastIndex ?? 0) >= commitOf(run, leaderAt(run, shown), shown),
       },
     },
   ],
@@ -326,8 +320,7 @@ export const fsyncLoss = playedInside(fsyncPlan, {
         claim: 'It has every entry that it acknowledged, and the run passed every check.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'recovered', 'entries') >= acknowledged(run, laneOf(run, at), at) &&
-          run.info.verdict.passed &&
-          nsOf(run, shown) > nsOf(run, at),
+          run.info.verdict.passed,
       },
     },
   ],

@@ -19,16 +19,11 @@ import {
   stateOf,
   thereafter,
   laneNameAt,
+  isolated,
+  nsOf,
 } from './lesson.ts';
 
 // --- Lesson: catching up from a snapshot
-
-function isolated(run: RunModel): number {
-  const action = JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as {
-    readonly from: readonly number[];
-  };
-  return action.from[0] ?? 0;
-}
 
 const leaderSaves: EventFinder = event('snapshotSaved', (run, at) => leaderAt(run, at) === laneOf(run, at));
 
@@ -200,10 +195,13 @@ export const membershipChange: Lesson = {
       outcome: 'The quorum is still two of three',
       answer: 'Learners don’t count. A voter with an empty log would raise the quorum before it could help.',
       assert: {
-        claim: 'The other members kept committing while it caught up.',
+        claim: 'The leader sends its log to the learner, and still counts three voters.',
         holds: ({ run, at, shown }) => {
           const leader = leaderAt(run, at);
-          return commitOf(run, leader, shown) > commitOf(run, leader, at);
+          const toLearner = sent('MsgApp', (_, each) => arg(run, each, 'send', 'to') === laneOf(run, shown));
+          return (
+            count(run, toLearner, at, shown) > 0 && run.views?.at(leader, nsOf(run, shown))?.view.voters === 3
+          );
         },
       },
     },
@@ -250,8 +248,7 @@ export const membershipChange: Lesson = {
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === memberOf(run, 'removeMember') &&
           laneOf(run, shown) !== memberOf(run, 'removeMember') &&
-          count(run, becomes('leader'), at, shown) === 1 &&
-          arg(run, shown, 'role', 'term') > 2,
+          arg(run, shown, 'role', 'term') === (stateOf(run, leaderAt(run, at), at).term ?? 0) + 1,
       },
     },
   ],

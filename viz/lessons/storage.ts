@@ -18,6 +18,8 @@ import {
   type operationOf,
   type Scene,
   thereafter,
+  findAll,
+  leaderAt,
 } from './lesson.ts';
 
 /** The scenarios fill their stores until this time. */
@@ -56,6 +58,11 @@ function sizeOf(run: RunModel, path: string, last: number): number {
 const backendBytes = (run: RunModel, last: number): number => sizeOf(run, 'member/snap/db', last);
 const copyBytes = (run: RunModel, last: number): number => sizeOf(run, 'member/snap/db.tmp.0', last);
 
+/** Returns the offsets of the writes to the backend in the range (after, last]. */
+function offsetsWritten(run: RunModel, after: number, last: number): number[] {
+  return findAll(run, backendWrite, after, last).map((at) => arg(run, at, 'write', 'offset'));
+}
+
 /** Returns the client's record of the request that the event `at` delivers. */
 function requestedAt(run: RunModel, at: number): ReturnType<typeof operationOf> {
   return run.operations.byId(arg(run, at, 'requestDeliver', 'operation'));
@@ -68,7 +75,7 @@ const walPlan: InsidePlan = {
   parts: ['api', 'log', 'batch', 'cachedWal', 'cachedDb', 'wal', 'db'],
   stops: [
     ['request', 'walWrite', ['cachedWal', 'api']],
-    ['walSync', 'response', ['wal', 'api', 'batch']],
+    ['walSync', 'response', ['wal', 'cachedWal', 'api', 'batch']],
     ['response', 'metaSynced', ['db']],
     ['crash', 'readWal', ['wal']],
     ['response', 'openBackend', ['db']],
@@ -140,7 +147,15 @@ export const writeAheadLog = playedInside(walPlan, {
         'The old tree stays intact until one *meta page* switches to the copies. The new tree records its last entry, 11, as the *consistent index*.',
       assert: {
         claim: 'The member synced the new pages first, and the meta page after them.',
-        holds: (scene) => during(scene, backendSynced) === 2,
+        holds: ({ run, at, shown }) => {
+          const pagesSynced = backendSynced(run, at);
+          const [pages, meta] = [
+            offsetsWritten(run, at, pagesSynced),
+            offsetsWritten(run, pagesSynced, shown),
+          ];
+          // The meta pages are the first of the file.
+          return pages.length > 0 && meta.length === 1 && Math.min(...pages) > Math.max(...meta);
+        },
       },
     },
     {
@@ -205,9 +220,14 @@ export const writeAheadLog = playedInside(walPlan, {
         t`It skips the entries up to 11, and applies 12. The commit index 13 was never synced, so entry 13 waits for an election. It brings z back ${between(run, at, shown)} later.`,
       assert: {
         claim: 'The member applied entry 12 before its election, entry 13 after it, and no earlier one.',
-        holds: (scene) =>
-          during(scene, event('apply')) === 2 &&
-          count(scene.run, event('apply'), becomes('leader')(scene.run, scene.at), scene.shown) === 1,
+        holds: ({ run, at, shown }) => {
+          const elected = becomes('leader')(run, at);
+          const applied = (after: number, last: number): string =>
+            findAll(run, event('apply'), after, last)
+              .map((each) => arg(run, each, 'apply', 'index'))
+              .join();
+          return applied(at, elected) === '12' && applied(elected, shown) === '13';
+        },
       },
     },
   ],
@@ -363,6 +383,7 @@ export const mvcc = playedInside(mvccPlan, {
       assert: {
         claim: 'Only the leader replaced its file, and the new one is smaller.',
         holds: ({ run, at, shown }) =>
+          laneOf(run, shown) === leaderAt(run, shown) &&
           count(run, event('rename'), at, run.trace.length) === 1 &&
           copyBytes(run, shown) < backendBytes(run, at),
       },
@@ -427,7 +448,8 @@ export const isolation = playedInside(isolationPlan, {
         'It reads 40, so its sum is correct. The newest b, 70, would count the transfer twice. Reading everything at one revision gives *snapshot isolation*.',
       assert: {
         claim: 'The read at revision 2 succeeded after the transfer.',
-        holds: ({ run, at }) => requestedAt(run, at)?.response['count'] === 1,
+        holds: ({ run, at }) =>
+          requestedAt(run, at)?.request['revision'] === 2 && requestedAt(run, at)?.response['count'] === 1,
       },
     },
     {

@@ -15,6 +15,7 @@ import {
   stateOf,
   thereafter,
   laneNameAt,
+  findAll,
 } from './lesson.ts';
 
 // --- Lesson: a v3 watch resumes on another member
@@ -24,10 +25,13 @@ const begins = event('watched', (run, at) => arg(run, at, 'watched', 'count') ==
 const revision = (run: RunModel, at: number): number => arg(run, at, 'watched', 'revision');
 
 function eventsUpTo(run: RunModel, last: number): number {
-  let sum = 0;
-  for (let at = receives(1)(run, -1); at >= 0 && at <= last; at = receives(1)(run, at))
-    sum += arg(run, at, 'watched', 'count');
-  return sum;
+  return findAll(run, receives(1), -1, last).reduce((sum, at) => sum + arg(run, at, 'watched', 'count'), 0);
+}
+
+/** Whether each response up to the event `last` continues where the one before it ended. */
+function isGapless(run: RunModel, last: number): boolean {
+  const starts = findAll(run, receives(1), -1, last).map((at) => revision(run, at) - eventsUpTo(run, at));
+  return new Set(starts).size === 1;
 }
 
 export const watchResume: Lesson = {
@@ -120,7 +124,7 @@ export const watchResume: Lesson = {
       assert: {
         claim: 'c2 received exactly as many changes as there were revisions, with no gaps and no duplicates.',
         holds: ({ run, shown }) =>
-          eventsUpTo(run, shown) === revision(run, shown) - 1 && nsOf(run, shown) > 0,
+          eventsUpTo(run, shown) === revision(run, shown) - 1 && isGapless(run, shown),
       },
     },
   ],
@@ -201,15 +205,6 @@ function missed(run: RunModel, { waitIndex, etcdIndex }: V2WatchNote): number {
 /** Returns the last change that the slow client has received before its absence. */
 const lastReceived = (run: RunModel): number => noteAt(run, lastBeforeAbsence(run, -1)).event.index;
 
-const receivesBatch = event('watched', (run, at) => arg(run, at, 'watched', 'count') > 0);
-
-function receivedUpTo(run: RunModel, last: number): number {
-  let sum = 0;
-  for (let at = receivesBatch(run, -1); at >= 0 && at <= last; at = receivesBatch(run, at))
-    sum += arg(run, at, 'watched', 'count');
-  return sum;
-}
-
 export const v2Watch: Lesson = {
   id: 'v2-watch',
   title: 'A watcher falls behind: v2 and v3',
@@ -237,8 +232,8 @@ export const v2Watch: Lesson = {
       answer: ({ run, at, shown }) =>
         t`It keeps a ring buffer of 1,000 changes. ${between(run, at, shown)} later, change ${noteAt(run, shown).event.index} overwrites the one that c6 needs.`,
       assert: {
-        claim: 'The two events are more than 1,000 changes apart.',
-        holds: ({ run, at, shown }) => noteAt(run, shown).event.index - noteAt(run, at).event.index > kept,
+        claim: 'c6 received no event while more than 1,000 changes happened.',
+        holds: ({ run, at, shown }) => count(run, received(slow), at, shown) === 0,
       },
     },
     {
@@ -299,13 +294,14 @@ export const v2Watch: Lesson = {
         choices: ['An error, as with v2', 'The current values', 'All missed changes'],
         right: 2,
       },
-      reveal: receivesBatch,
+      reveal: receives(1),
       outcome: 'c2 has every change',
       answer: ({ run, shown }) =>
         t`It gets ${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, without a gap. A v3 watch reads the store’s history, which lasts until a compaction.`,
       assert: {
+        // A revision has several changes here. The run's checks of watches rule out gaps and duplicates.
         claim: 'c2 has received all 1,200 changes, each exactly once.',
-        holds: ({ run, shown }) => receivedUpTo(run, shown) === changes,
+        holds: ({ run, shown }) => eventsUpTo(run, shown) === changes && run.info.verdict.passed,
       },
     },
   ],
