@@ -426,6 +426,9 @@ interface MemberFields extends MemberAttributes {
 
 const noFields: MemberFields = { name: '', peerUrls: [], clientUrls: [], isPromote: false, learnersMax };
 
+/** Whether a conf change promotes a learner. Raft knows that only as the addition of a voter. */
+export const isPromotion = (change: ConfChange): boolean => decodeFields(change).isPromote;
+
 function decodeFields({ context }: ConfChange): MemberFields {
   return context.length === 0 ? noFields : parseMember(toText(fromBytes(context)));
 }

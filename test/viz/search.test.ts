@@ -92,6 +92,35 @@ describe('search', () => {
     expect(find(text)).toEqual([]);
   });
 
+  it.each([
+    ['node:n9', 'node: expected one of world, n1, n2, n3, c1, got "n9"'],
+    ['kind:foo', 'kind: expected one of role, send, '],
+    ['type:foo', 'type: expected one of MsgApp, MsgVote'],
+    ['key:nope', 'key: no event of this run has "nope"'],
+    ['op:99 node:n1', 'op: no event of this run has "99"'],
+    ['t:2s..1s', 't: expected the earlier time first, got "2s..1s"'],
+    ['t:99s', 't: the run ends at '],
+    ['nod:n1', 'nod: there is no such filter.'],
+    ['node: n9', 'node: expected a value right after the colon'],
+  ])('says why %s cannot match', (text, reason) => {
+    expect(find(text)).toEqual([]);
+    expect(new Finder(run).whyNoHits(parseQuery(text))).toContain(reason);
+  });
+
+  it('blames no filter if each of them matches by itself', () => {
+    expect(new Finder(run).whyNoHits(parseQuery('node:c1 kind:role'))).toBe('');
+  });
+
+  it('finds the machines of a group by its name', () => {
+    const lanes = run.info.lanes.map((lane) =>
+      lane.id === 1 || lane.id === 3 ? { ...lane, group: 'web' } : lane,
+    );
+    const grouped = new Finder({ ...run, info: { ...run.info, lanes } });
+    expect(find('node:web', grouped)).toEqual(
+      [append, lost, drop, vote + 1, leads, leadsAgain].sort((a, b) => a - b),
+    );
+  });
+
   it('finds every cell of every row, whichever language shows it', { tags: 'long' }, () => {
     const model = modelOf(syntheticRun({ events: 1500 }));
     const cellsOf = (event: number): string[] =>

@@ -20,8 +20,8 @@ import { boxAround, type Point, tint } from './ring_canvas.ts';
 import { type BeginnerLevel, type CardText, colorsOf, type RingFrame } from './ring_frame.ts';
 
 /** Describes a request for beginners. */
-export function plainCall({ method, key, request, label }: Operation): string {
-  return method === 'range' && request['serializable'] === true ? `get ${key}, quickly` : label;
+export function plainCall({ key, request, label }: Operation): string {
+  return request['kind'] === 'range' && request['serializable'] === true ? `get ${key}, quickly` : label;
 }
 
 /** Describes a response for beginners. */

@@ -187,8 +187,27 @@ const overwriteNs = 1_000_000_000;
 const lastIndexOf = ({ entries, compactedIndex = 0 }: LogView): number =>
   entries.at(-1)?.index ?? compactedIndex;
 
-/** Returns the indexes to draw: the newest, unless that would hide the last committed entry. */
-function indexesInSight(logs: readonly LogView[], slots: number, hidesInternal: boolean): number[] {
+/** Returns the first index at which two logs have entries of different terms, or Infinity. */
+function firstConflict(logs: readonly LogView[]): number {
+  // Term 0 stands for an unknown one.
+  const entries = logs.flatMap((log) => log.entries.filter(({ term }) => term > 0));
+  const conflicts = [...Map.groupBy(entries, ({ index }) => index)].filter(([, own]) =>
+    own.some(({ term }) => term !== own[0]?.term),
+  );
+  return Math.min(...conflicts.map(([index]) => index));
+}
+
+/**
+ * Returns the indexes to draw: the newest, unless that would hide the last committed entry, or the first at
+ * which the logs conflict. `earlier` has logs from before an overwrite, so that the columns stay in place.
+ */
+export function indexesInSight(
+  current: readonly LogView[],
+  earlier: readonly LogView[],
+  slots: number,
+  hidesInternal: boolean,
+): number[] {
+  const logs = [...current, ...earlier];
   if (hidesInternal) {
     const written = logs.flatMap(({ entries }) => entries.filter(({ isInternal }) => isInternal !== true));
     return [...new Set(written.map(({ index }) => index))].toSorted((a, b) => a - b).slice(-slots);
@@ -199,11 +218,14 @@ function indexesInSight(logs: readonly LogView[], slots: number, hidesInternal: 
   ];
   const newest = last - slots + 1;
   const first = commit < newest && last - commit <= waitingMax ? commit - (slots > 5 ? 1 : 0) : newest;
-  // The entries that set the cluster up, before the first write, only distract.
+  // The entries that set the cluster up, before the first write, only distract, unless logs differ in them.
   const firstWrites = logs.flatMap(({ entries }) =>
     entries[0]?.index === 1 ? (entries.find(({ isInternal }) => isInternal !== true)?.index ?? []) : 1,
   );
-  return countFrom(Math.max(first, firstWrites.length === 0 ? 1 : Math.min(...firstWrites)), slots);
+  const firstMissing = Math.min(...logs.map((log) => lastIndexOf(log) || Infinity)) + 1;
+  const firstWanted =
+    firstWrites.length === 0 ? 1 : Math.min(...firstWrites, firstMissing, firstConflict(logs));
+  return countFrom(Math.min(Math.max(first, firstWanted), firstConflict(current)), slots);
 }
 
 /** The colour of a term's entries. Term 2 is a cluster's first, so it gets the usual colour of data. */
@@ -227,8 +249,12 @@ function logTable(instant: Instant, hasCommands: boolean, spareHeight = 0): Tabl
   const overwrites = instant.isFixed
     ? []
     : (model.losses ?? []).filter((loss) => isOverwrite(loss) && loss.atNs <= atNs);
-  // The logs before an overwrite still count, so that the columns stay in place.
-  const overwritten = overwrites.slice(-machines.length).flatMap((loss) => logBefore(model, loss) ?? []);
+  const logsBefore = (isRecent: boolean): LogView[] =>
+    overwrites
+      .slice(-machines.length)
+      .flatMap((loss) => (atNs - loss.atNs < overwriteNs === isRecent ? (logBefore(model, loss) ?? []) : []));
+  // A conflict stays in sight while its overwrite is outlined.
+  const [current, earlier] = [[...withLost, ...logsBefore(true)], logsBefore(false)];
   // A tall cell has its term on one line and its command on another.
   const tallPitch = Math.min(4.6 * font, (spareHeight - 4 * font) / Math.max(1, machines.length));
   const isTall = hasCommands && tallPitch >= 3.4 * font;
@@ -241,7 +267,7 @@ function logTable(instant: Instant, hasCommands: boolean, spareHeight = 0): Tabl
     const slots = Math.max(1, Math.min(16, Math.floor((width - overflow) / wanted)));
     const indexes =
       markedEntry === undefined
-        ? indexesInSight([...withLost, ...overwritten], slots, plain !== null)
+        ? indexesInSight(current, earlier, slots, plain !== null)
         : countFrom(Math.max(1, markedEntry - Math.floor(slots / 5)), slots);
     return { indexes, slots, pitch: (width - overflow) / slots };
   };

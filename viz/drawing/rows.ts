@@ -109,14 +109,29 @@ export function layOutRows(
   ]);
 }
 
+/** A window shows no charts if it is below this share of the run, and has fewer samples than this on average. */
+const chartsUntil = { share: 0.1, samples: 4 };
+
+/** Whether the charts have anything to show in a window of this length. Panning does not change the answer. */
+export function hasChartsAt({ durationNs, metrics }: RunModel, windowNs: number): boolean {
+  const share = windowNs / durationNs;
+  const samples = share * (metrics.servedNs.length + metrics.errorNs.length);
+  return !(share < chartsUntil.share && samples < chartsUntil.samples);
+}
+
 /** Lays out all lanes of a run, with `shown` below the machines. */
-export function rowsOfRun(model: RunModel, availableHeight: number, shown: LowerLanes): Rows {
+export function rowsOfRun(
+  model: RunModel,
+  availableHeight: number,
+  shown: LowerLanes,
+  hasCharts = true,
+): Rows {
   return layOutRows(
     model.info.lanes,
     availableHeight,
     lowerLanes(model, shown),
     callLanes(model),
-    chartLanes(model),
+    hasCharts ? chartLanes(model) : [],
     overlappingFaults(model.flags),
     model.info.verdict.violations.length > 0,
   );
@@ -130,8 +145,13 @@ const fittedMemberHeight = { min: 22, wanted: 32 };
  * first. Then follow, each if it fits whole: a second line of faults, the clients, the machines' calls, a third
  * line of faults and the first chart. A run without machines always has its clients.
  */
-export function fittedRows(model: RunModel, availableHeight: number, shown: LowerLanes): Rows {
-  const all = rowsOfRun(model, availableHeight, shown);
+export function fittedRows(
+  model: RunModel,
+  availableHeight: number,
+  shown: LowerLanes,
+  hasCharts = true,
+): Rows {
+  const all = rowsOfRun(model, availableHeight, shown, hasCharts);
   if (all.height <= availableHeight) return all;
   const { lanes } = model.info;
   const [members, worlds] = [machinesInOrder(lanes), lanes.filter(({ kind }) => kind === 'world')];
@@ -152,7 +172,7 @@ export function fittedRows(model: RunModel, availableHeight: number, shown: Lowe
   const calls = callLanes(model);
   const hasCalls = take([...calls.values()].flat().length * callHeight);
   addFaultLine();
-  const charts = chartLanes(model).filter((_, at) => at === 0 && take(chartHeight.min));
+  const charts = chartLanes(model).filter((_, at) => hasCharts && at === 0 && take(chartHeight.min));
   const memberShare = clamp(fittedMemberHeight.wanted + free / Math.max(1, members.length), {
     ...memberHeight,
     min: fittedMemberHeight.min,

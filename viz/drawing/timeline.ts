@@ -16,7 +16,7 @@ import { describeScale } from './charts.ts';
 import { drawFrame, drawInSteps } from './layers.ts';
 import { arrowLine } from './messages.ts';
 import type { Pen } from './pen.ts';
-import { layOutRows, operationBarHeight, type Row, type Rows, rowsOfRun } from './rows.ts';
+import { hasChartsAt, layOutRows, operationBarHeight, type Row, type Rows, rowsOfRun } from './rows.ts';
 import type { Session } from './session.ts';
 import { palettes, type Theme } from './theme.ts';
 import { isEtcdMember } from '../model/lanes.ts';
@@ -49,6 +49,7 @@ export class Timeline {
   private readonly session: Session;
   private readonly theme: Pick<Theme, 'name' | 'onChange'>;
   private readonly rowsOf: typeof rowsOfRun;
+  private hasCharts = true;
   private painted = false;
   private requested: 'nothing' | 'overlay' | 'all' = 'nothing';
 
@@ -76,7 +77,8 @@ export class Timeline {
       if (change === 'lanes') this.resize();
       else if (change === 'cursor' || change === 'playhead') this.requestOverlay();
       // A live run gets its charts with its first message.
-      else if (change === 'model') this.layOut();
+      else if (change === 'model' || (change === 'window' && this.hasCharts !== this.needsCharts))
+        this.layOut();
       else if (change !== 'search' && change !== 'table' && change !== 'drawn') this.request();
     });
     // Redraw synchronously, because printing does not wait for an animation frame.
@@ -141,9 +143,15 @@ export class Timeline {
     this.session.emit('size');
   }
 
+  private get needsCharts(): boolean {
+    const { model, window } = this.session;
+    return hasChartsAt(model, window.endNs - window.startNs);
+  }
+
   private layOut(): void {
     const { model, lowerLanes: shown } = this.session;
-    this.rows = this.rowsOf(model, this.height, shown);
+    this.hasCharts = this.needsCharts;
+    this.rows = this.rowsOf(model, this.height, shown, this.hasCharts);
     this.scrollBy(0);
   }
 

@@ -212,7 +212,10 @@ export class LessonPlayer {
   /** Shows the experiment instead of the current step, to which the learner can return. */
   private showExperiment(parts: RunParts, settings: Settings): void {
     const experiment = this.lesson.experiment as Experiment;
-    const view = new ExperimentView(experiment, settings, () => pageAddress.update());
+    const view = new ExperimentView(experiment, settings, () => {
+      pageAddress.forgetRefusals();
+      pageAddress.update();
+    });
     this.experimentView = view;
     this.place = { ...this.place, isInExperiment: true };
     parts.page.classList.remove('lesson-over');
@@ -486,14 +489,22 @@ class LessonPanel {
     element.classList.remove('is-crowded');
     element.classList.toggle('is-crowded', element.scrollHeight > element.clientHeight);
     element.style.scrollPaddingTop = `${head.offsetHeight}px`;
+    const isUnderHead = (part: Element): boolean =>
+      part.getBoundingClientRect().top < head.getBoundingClientRect().bottom - 1;
     const wanted = element.querySelector('.lesson-answer') ?? element.querySelector('.lesson-question');
     wanted?.scrollIntoView({ block: 'nearest' });
-    // If the answer has pushed its question out of view, it repeats it.
+    // If the answer has pushed its question out of view, it repeats it, with the right choice.
     const prompt = element.querySelector('legend');
     if (wanted?.matches('.lesson-answer') !== true || prompt === null) return;
-    if (prompt.getBoundingClientRect().top >= head.getBoundingClientRect().bottom - 1) return;
-    wanted.prepend(h('p', { class: 'lesson-asked', 'aria-hidden': 'true' }, prompt.textContent));
+    if (!isUnderHead(prompt)) return;
+    const right = h(
+      'b',
+      {},
+      `\u2713\u00a0${element.querySelector('.choice.right > :last-child')?.textContent}`,
+    );
+    wanted.prepend(h('p', { class: 'lesson-asked', 'aria-hidden': 'true' }, prompt.textContent, ' ', right));
     wanted.scrollIntoView({ block: 'nearest' });
+    if (isUnderHead(wanted)) wanted.scrollIntoView({ block: 'start' });
   }
 
   /** Returns the lesson's title and the buttons that lead to its parts. They stay in view when it scrolls. */

@@ -10,7 +10,7 @@ import type { Frame } from '../drawing/frame.ts';
 import { pick, type HitTarget } from '../drawing/pointer.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
-import type { MenuAction, LifeState, Target } from './acts.ts';
+import { type MenuAction, type LifeState, replicationGroup, type Target } from './acts.ts';
 
 /** The position at which to open the menu: at a point, next to a rectangle, or centred (null). */
 export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | null;
@@ -18,6 +18,12 @@ export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | n
 const besidePx = 16;
 /** A menu with more entries than this has several columns, where the screen is wide enough. */
 const columnEntriesMax = 16;
+
+interface MenuCheck {
+  readonly label: string;
+  readonly isChecked: boolean;
+  readonly set: (isChecked: boolean) => void;
+}
 
 /** The contents and the place of a menu. */
 export interface MenuRequest {
@@ -28,7 +34,7 @@ export interface MenuRequest {
   /** A description of the target, shown above the entries. */
   readonly contents?: HTMLElement;
   /** Entries that the user checks before choosing an action. They leave the menu open. */
-  readonly checks?: readonly { readonly label: string; readonly set: (isChecked: boolean) => void }[];
+  readonly checks?: readonly MenuCheck[];
   readonly acts: readonly MenuAction[];
   /** Entries that open another menu. */
   readonly more: readonly { readonly label: string; readonly open: () => void }[];
@@ -59,7 +65,7 @@ export class ActMenu {
     this.items = [];
     const head = h('div', { class: 'act-head' }, h('strong', {}, request.name), this.when);
     this.setWhen(request.when);
-    const checks = (request.checks ?? []).map(({ label, set }) => this.check(label, set));
+    const checks = (request.checks ?? []).map((check) => this.check(check));
     replaceChildren(element, head, request.contents, ...checks, ...this.groups(request));
     element.classList.toggle('is-long', this.items.length > columnEntriesMax);
     element.hidden = false;
@@ -73,10 +79,10 @@ export class ActMenu {
     this.when.textContent = when;
   }
 
-  private check(label: string, set: (isChecked: boolean) => void): HTMLElement {
+  private check({ label, isChecked: wasChecked, set }: MenuCheck): HTMLElement {
     const item = h(
       'button',
-      { type: 'button', role: 'menuitemcheckbox', 'aria-checked': 'false', tabindex: -1 },
+      { type: 'button', role: 'menuitemcheckbox', 'aria-checked': String(wasChecked), tabindex: -1 },
       label,
     );
     item.addEventListener('click', () => {
@@ -93,7 +99,11 @@ export class ActMenu {
     const groups = names.map((name) =>
       h(
         'div',
-        { role: 'group', 'aria-label': translated(name) },
+        {
+          role: 'group',
+          'aria-label': translated(name),
+          class: name === replicationGroup ? 'act-row' : undefined,
+        },
         h('div', { class: 'act-group', 'aria-hidden': 'true' }, translated(name)),
         ...acts.filter(({ group }) => group === name).map((act) => this.item(act.label, () => choose(act))),
       ),

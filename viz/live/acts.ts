@@ -14,6 +14,7 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { MenuTarget as FaultTarget } from '../../sim/faults/fault.ts';
 import { isDiskStalled } from '../model/disk.ts';
 import { hasEtcdClients, isEtcdMember } from '../model/lanes.ts';
+import { followerLinks, replicateOnly } from './replication.ts';
 
 /** A context menu entry. Choosing it injects its `actions` (faults or client requests) together, in order. */
 export interface MenuAction {
@@ -28,7 +29,7 @@ export interface MenuAction {
    */
   readonly form?: CallStart;
   /**
-   * If set, the entry states an intent, and `actions` holds only an example. To `elect` a member takes
+   * If set, the entry states an intent, and `actions` does not carry it out. To `elect` a member takes
    * several steps of a live run (elect.ts). For `replicate`, the user first chooses the followers.
    */
   readonly intent?: 'elect' | 'replicate';
@@ -174,11 +175,12 @@ function allActsOn(target: Target, shape: ClusterShape, facts: MomentFacts): rea
     ...actsWith(target).filter(({ id }) => id !== 'time-out' || !isLeader),
     ...(isLeader ? crashBeforeSends(member, facts) : []),
     ...(facts.lyingDisks.includes(member) ? [endOfLie(member)] : []),
-    ...(shape.etcdMembers.length > 1 && target.life !== 'paused' ? [intentOf(member, isLeader, shape)] : []),
+    ...(shape.etcdMembers.length > 1 && target.life !== 'paused' ? [intentOf(member, isLeader)] : []),
   ]);
   const isProcess = ({ group }: MenuAction): boolean => group === 'Process';
   return [
     ...own.filter(isProcess),
+    ...(isLeader && shape.etcdMembers.length > 2 ? replicationActs(member, shape, facts) : []),
     ...(!shape.hasEtcdClients ? [] : callActs(t`Send it a request`, 1, member, ['put', 'get'])),
     ...partitionActs(member, shape),
     ...own.filter((act) => !isProcess(act)),
@@ -190,28 +192,30 @@ function endOfLie(member: number): MenuAction {
   return { id: 'honest', label: t`end the lie: fsync persists again`, group: 'Disk', actions };
 }
 
-function intentOf(member: number, isLeader: boolean, shape: ClusterShape): MenuAction {
+function intentOf(member: number, isLeader: boolean): MenuAction {
   const group = 'Process';
   if (!isLeader) {
     const actions = [{ kind: 'electionTimeout', member } as FaultAction];
     return { id: 'elect', label: t`elect this member`, group, actions, intent: 'elect' };
   }
-  const actions = replicateOnly(member, [], shape);
-  return { id: 'replicate', label: t`replicate only to \u2026`, group, actions, intent: 'replicate' };
+  return { id: 'replicate', label: t`replicate only to \u2026`, group, actions: [], intent: 'replicate' };
 }
 
-/**
- * Returns the faults after which a leader's entries reach only `followers`. Its heartbeats still reach all.
- */
-export function replicateOnly(
+/** The group of the entries that make a leader replicate to one follower. The menu shows it as one row. */
+export const replicationGroup = translatable('Replicate only to');
+
+function replicationActs(
   leader: number,
-  followers: readonly number[],
-  { etcdMembers }: ClusterShape,
-): FaultAction[] {
-  const others = etcdMembers.filter((member) => member !== leader && !followers.includes(member));
-  const open: FaultAction = { kind: 'release', from: [leader], to: followers };
-  const block: FaultAction = { kind: 'partition', from: [leader], to: others, only: ['MsgApp', 'MsgSnap'] };
-  return [...(followers.length > 0 ? [open] : []), ...(others.length > 0 ? [block] : [])];
+  { etcdMembers, names }: ClusterShape,
+  facts: MomentFacts,
+): MenuAction[] {
+  const links = followerLinks(leader, etcdMembers, facts.faults);
+  return links.map(({ follower }) => ({
+    id: `only-${follower}`,
+    label: names.get(follower) ?? '',
+    group: replicationGroup,
+    actions: replicateOnly(leader, [follower], links),
+  }));
 }
 
 /**

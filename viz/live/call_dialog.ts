@@ -18,19 +18,19 @@ export class CallDialog {
   private waitsForResponse = true;
 
   /**
-   * Opens the dialog. `when` is a label such as "At 3.2 s". `isPaused` means that the request goes to a
+   * Opens the dialog. `members` has each member's label. `when` is a label such as "At 3.2 s". `isPaused` means that the request goes to a
    * live run that is paused on its timeline. The dialog then also offers to advance that run
    * until the response arrives.
    */
   open(
     start: CallStart,
     shape: ClusterShape,
+    members: ReadonlyMap<number, string>,
     when: string,
     isPaused: boolean,
     choose: (request: CallRequest) => void,
   ): void {
     const { fields } = this;
-    const members = named(shape, shape.etcdMembers);
     const clients = shape.clients.map((endpoint, at) =>
       h('option', { value: at + 1 }, shape.names.get(endpoint) ?? ''),
     );
@@ -43,7 +43,7 @@ export class CallDialog {
     );
     kind.value = start.kind;
     const kindNow = (): CallKind => kind.value as CallKind;
-    kind.addEventListener('change', () => fields.show(kindNow(), members, 0));
+    kind.addEventListener('change', () => fields.show(kindNow()));
     const waitForResponse = h('input', {
       id: 'call-go-on',
       type: 'checkbox',
@@ -84,14 +84,11 @@ export class CallDialog {
       choose({ action, waitForResponse: isPaused && waitForResponse.checked });
     });
     replaceChildren(this.element, form);
-    fields.show(start.kind, members, start.via);
+    fields.offer(members, start.via);
+    fields.show(start.kind);
     this.element.showModal();
     fields.focus();
   }
-}
-
-function named({ names }: ClusterShape, endpoints: readonly number[]): ReadonlyMap<number, string> {
-  return new Map(endpoints.map((endpoint) => [endpoint, names.get(endpoint) ?? '']));
 }
 
 type CallKind = ClientCall['kind'];
@@ -151,7 +148,7 @@ interface Inputs {
 
 /**
  * The input fields of the request form. Only the fields that the chosen kind of request needs are shown.
- * Values persist between requests, except for the lease of a put.
+ * Values persist between requests, except for the member and the lease of a put.
  */
 class CallForm {
   readonly element = h('div', { class: 'call-fields' });
@@ -211,19 +208,19 @@ class CallForm {
     this.element.append(...this.labels.values());
   }
 
-  /**
-   * Shows the fields for one kind of request. `members` are the members that the request can be sent to.
-   * `via` is the member to preselect, or 0 to keep the previous choice.
-   */
-  show(kind: CallKind, members: ReadonlyMap<number, string>, via: number): void {
-    this.kind = kind;
-    const { key, putLease, lease, revision, via: member } = this.inputs;
-    const had = member.value;
-    member.replaceChildren(
+  /** Lists the members that a request can be sent to, and preselects `via`. 0 stands for any member. */
+  offer(members: ReadonlyMap<number, string>, via: number): void {
+    this.inputs.via.replaceChildren(
       h('option', { value: '' }, t`whichever the client talks to`),
       ...[...members].map(([number, name]) => h('option', { value: number }, t`${name}, and no other`)),
     );
-    member.value = via > 0 ? String(via) : had;
+    this.inputs.via.value = via > 0 ? String(via) : '';
+  }
+
+  /** Shows the fields for one kind of request. */
+  show(kind: CallKind): void {
+    this.kind = kind;
+    const { key, putLease, lease, revision } = this.inputs;
     for (const [name, label] of this.labels) label.hidden = !fieldsOf[kind].includes(name);
     key.required = kind !== 'range';
     revision.required = kind === 'compact';

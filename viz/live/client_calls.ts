@@ -11,7 +11,7 @@ import { isSuccessfulGet } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { lowerBound } from '../model/trace.ts';
 import { translatable, t, translated, translatedMessage } from '../model/text.ts';
-import type { CallStart, ClusterShape } from './acts.ts';
+import { type CallStart, shapeOf } from './acts.ts';
 import type { CallDialog, CallRequest } from './call_dialog.ts';
 import type { LiveRun } from './live_run.ts';
 import type { StagePosition } from '../drawing/stage_position.ts';
@@ -42,13 +42,22 @@ export class ClientCalls {
   }
 
   /** Opens the form for a request that is sent at `atNs`, and passes the request to `send`. */
-  open(start: CallStart, shape: ClusterShape, atNs: number, send: (request: CallRequest) => void): void {
+  open(start: CallStart, model: RunModel, atNs: number, send: (request: CallRequest) => void): void {
     const { live, position } = this.host;
     const when = t`At ${formatVirtualTime(atNs)}`;
     // The stage stays where it is, so that the user can follow the request.
     const canWait = live?.running === false && position.atNs === null;
+    const event = model.facts.eventAt(atNs);
+    const members = new Map(
+      model.members.map(({ id, name }) => {
+        const { status } = model.facts.stateAt(id, event);
+        const label =
+          status === 'down' ? t`${name} (down)` : status === 'paused' ? t`${name} (paused)` : name;
+        return [id, label];
+      }),
+    );
     this.form()
-      .then((form) => form.open(start, shape, when, canWait, send))
+      .then((form) => form.open(start, shapeOf(model.info.lanes), members, when, canWait, send))
       .catch((error: unknown) => this.host.showError(t`Could not load the request form: ${String(error)}`));
   }
 

@@ -107,11 +107,10 @@ export class LiveCommands implements LiveOnStage {
     const { injections } = live;
     if (atNs < live.nowNs) status.showProgress(t`Replaying the run up to ${formatVirtualTime(atNs)} \u2026`);
     try {
-      const isDone = await (command.kind === 'act'
-        ? this.inject(command, atNs)
-        : this.elect(command.member, atNs));
-      if (isDone && injections.some((each) => each.atNs > atNs))
-        status.showNote(
+      await (command.kind === 'act' ? this.inject(command, atNs) : this.elect(command.member, atNs));
+      // An action that fails may have forked the run all the same.
+      if (injections.some((each, at) => live.injections[at] !== each))
+        status.addNote(
           t`The run has forked at ${formatVirtualTime(atNs)}, without your later actions. The browser\u2019s Back button returns to them.`,
         );
     } finally {
@@ -136,26 +135,24 @@ export class LiveCommands implements LiveOnStage {
     if (toNs !== undefined) this.show(Math.min(toNs, live.nowNs));
   }
 
-  /** Resolves to whether any of the actions applied. */
-  private async inject(command: Extract<UserAction, { kind: 'act' }>, atNs: number): Promise<boolean> {
+  private async inject(command: Extract<UserAction, { kind: 'act' }>, atNs: number): Promise<void> {
     const { live, session, status, announce } = this.host;
-    const actions = (command.entry && actionsOfEntry(live.model, command.entry, atNs)) ?? command.actions;
+    const current = command.entry && actionsOfEntry(live.model, command.entry, atNs);
+    const actions = current !== undefined && current.length > 0 ? current : command.actions;
     const message = translatedMessage(builtInFaults.flag(actions, live.model.info).long);
     const { done, refusal, atNs: landedNs } = await live.act(actions, atNs);
     if (refusal !== undefined) status.showError(translatedMessage(refusal));
     else if (done === 0 && live.over && atNs >= live.nowNs) status.showError(describeEnd(live));
     else status.showError(done === 0 ? t`Nothing happened: ${message} does not apply now` : '');
-    if (done === 0) return false;
+    if (done === 0) return;
     // Otherwise the next action would land at the selected event again, and undo this one.
     session.select(-1);
     this.show(landedNs);
     announce(t`${message}, at ${formatVirtualTime(atNs)}`);
     if (command.awaitsResponse === true) await untilResponse(live);
-    return refusal === undefined;
   }
 
-  /** Resolves to whether the member has won. */
-  private async elect(member: number, atNs: number): Promise<boolean> {
+  private async elect(member: number, atNs: number): Promise<void> {
     const { live, session, status } = this.host;
     const hasWon = await elect(live, member, atNs);
     session.select(-1);
@@ -165,6 +162,5 @@ export class LiveCommands implements LiveOnStage {
       refusal === undefined ? t`It did not reach a majority.` : describeRefusal(live.model, refusal);
     if (hasWon) status.showError('');
     else status.showNote(t`${laneName(live.model, member)} was not elected. ${why}`);
-    return hasWon;
   }
 }

@@ -19,7 +19,7 @@ import {
   actsOn,
   type CallStart,
   commonGroup,
-  replicateOnly,
+  replicationGroup,
   shapeOf,
   type Target,
   targetName,
@@ -34,6 +34,7 @@ import { LiveCommands } from './live_commands.ts';
 import type { LiveRun } from './live_run.ts';
 import { factsAt, type MenuEntry, messageActs, openMessage, rowsInFlight } from './moment.ts';
 import type { StagePosition } from '../drawing/stage_position.ts';
+import { followerLinks, replicateOnly } from './replication.ts';
 import { WorkStatus } from './work_status.ts';
 import { hasNearest, type Workspace } from './workspace.ts';
 import '../style/live.css';
@@ -151,6 +152,7 @@ export class RunControls {
     const [{ ForksDialog: Made }, why] = await Promise.all([
       import('./fork_dialogs.ts'),
       this.whyNotForkable(),
+      this.workspace.shelving,
     ]);
     if (this.forks === null) {
       this.forks = this.makeForks(Made);
@@ -366,7 +368,9 @@ export class RunControls {
     const acts = actsOn(target, shapeOf(model.info.lanes), factsAt(model, this.landingNs(atNs) - 1));
     // A challenge allows only single faults, and no requests by hand.
     if (this.menu.element.closest('.in-challenge') !== null)
-      return acts.filter(({ form, intent }) => (form ?? intent) === undefined);
+      return acts.filter(
+        ({ form, intent, group }) => (form ?? intent) === undefined && group !== replicationGroup,
+      );
     // An election takes a live run. It starts with the transfer that `lead` stands for.
     return acts.filter(({ id }) => id !== (this.live === undefined ? 'elect' : 'lead'));
   }
@@ -403,7 +407,9 @@ export class RunControls {
     this.showMenu(atNs, {
       name: targetName(target, shape),
       subject: target,
-      acts: this.actsAt(target, atNs).filter(({ group }) => group === commonGroup),
+      acts: this.actsAt(target, atNs).filter(
+        ({ group }) => group === commonGroup || group === replicationGroup,
+      ),
       more: [
         ...(this.live !== undefined && shape.etcdMembers.includes(member) ? [inside] : []),
         { label: t`more faults and requests`, open: () => this.openMenu(target, atNs, at) },
@@ -458,26 +464,34 @@ export class RunControls {
 
   /** Lets the user check the followers to which a leader replicates. */
   private openFollowersMenu(leader: number, atNs: number, { name, at }: MenuEntries): void {
-    const shape = shapeOf(this.view.session.model.info.lanes);
-    const followers = shape.etcdMembers.filter((member) => member !== leader);
-    const checked = new Set<number>();
+    const { model } = this.view.session;
+    const { etcdMembers, names } = shapeOf(model.info.lanes);
+    const links = followerLinks(leader, etcdMembers, factsAt(model, this.landingNs(atNs) - 1).faults);
+    const followers = links.map(({ follower }) => follower);
+    const checked = new Set(links.flatMap(({ follower, isExcluded }) => (isExcluded ? [] : follower)));
     const group = translatable('Replication');
     this.menu.open({
       name,
       at,
       when: t`at ${moment(atNs)}`,
-      checks: followers.map((member) => ({
-        label: shape.names.get(member) ?? '',
-        set: (isChecked) => void (isChecked ? checked.add(member) : checked.delete(member)),
+      checks: links.map(({ follower, others }) => ({
+        label: others.some(({ only }) => only === undefined)
+          ? t`${names.get(follower)} (unreachable)`
+          : (names.get(follower) ?? ''),
+        isChecked: checked.has(follower),
+        set: (isChecked) => void (isChecked ? checked.add(follower) : checked.delete(follower)),
       })),
       acts: [
         { id: 'checked', label: t`replicate only to the checked members`, group, actions: [] },
         { id: 'all', label: t`replicate to all`, group, actions: [] },
+        { id: 'none', label: t`replicate to no member`, group, actions: [] },
       ],
       more: [],
       choose: ({ id }) => {
-        const chosen = followers.filter((member) => id === 'all' || checked.has(member));
-        this.act({ kind: 'act', actions: replicateOnly(leader, chosen, shape) }, name, atNs);
+        const chosen = followers.filter(
+          (member) => id === 'all' || (id === 'checked' && checked.has(member)),
+        );
+        this.act({ kind: 'act', actions: replicateOnly(leader, chosen, links) }, name, atNs);
       },
     });
   }
@@ -504,7 +518,7 @@ export class RunControls {
 
   private openCall(start: CallStart, atNs: number): void {
     if (this.refusesChanges()) return;
-    this.calls.open(start, shapeOf(this.view.session.model.info.lanes), atNs, ({ action, waitForResponse }) =>
+    this.calls.open(start, this.view.session.model, atNs, ({ action, waitForResponse }) =>
       this.act(
         { kind: 'act', actions: [action], awaitsResponse: waitForResponse },
         `c${action.client}`,
@@ -519,6 +533,8 @@ export class RunControls {
    */
   private act(action: UserAction, target: string, atNs: number): void {
     const { live, commands } = this;
+    if (action.kind === 'act' && action.actions.length === 0)
+      return this.status.showNote(t`Nothing has changed: ${target} already does that.`);
     if (live !== undefined && commands !== null) {
       const followsRun = this.view.position.atNs !== null || atNs >= this.menuEndNs;
       commands.act(action, followsRun ? null : atNs);

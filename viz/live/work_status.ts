@@ -79,6 +79,14 @@ export class WorkStatus {
     this.errorElement.classList.remove('is-note');
   }
 
+  /** Adds a note to the message that is shown, if any. */
+  addNote(message: string): void {
+    const { hidden, textContent } = this.errorElement;
+    if (hidden) this.showNote(message);
+    else
+      this.errorElement.textContent = `${textContent}${/[.\u3002]$/.test(textContent) ? '' : '.'} ${message}`;
+  }
+
   /** Shows a message that is no error, in the place of one. */
   showNote(message: string): void {
     this.showError(message);

@@ -1,6 +1,6 @@
 /**
  * Holds the loaded run, its forks, and the live run that is being simulated in the browser, if any. All of
- * them are kept when the user switches between runs.
+ * them are kept when the user switches between runs, or leaves them and returns with Back or Forward.
  *
  *     the run                      as loaded
  *       crash n2 n3   from 2.1 s   a fork: identical until 2.1 s, then a different fault schedule
@@ -77,6 +77,24 @@ interface ActiveLiveRun {
   readonly atNs: number;
   readonly parent: number;
   readonly command?: string | undefined;
+  /** The branch that it replaces, if the user has left this fork before. */
+  readonly id?: number;
+}
+
+/** A tree of forks that the user has left, and can return to. */
+interface KeptTree {
+  readonly branches: Branches<LoadedRun>;
+  /** The ids of the forks that were still live, by `forkKey`. */
+  readonly liveForks: Map<string, number>;
+}
+
+/** Each tree holds whole traces, so only the latest ones are kept. */
+const keptTreesMax = 4;
+
+/** Identifies a live fork by its run and by the action that started it. */
+function forkKey({ spec: { scenario, seed }, injections: [first] }: LiveRun): string {
+  const actions = first?.actions.map((action) => Object.entries(action).sort(([a], [b]) => (a < b ? -1 : 1)));
+  return JSON.stringify([scenario, seed, first?.atNs, actions]);
 }
 
 /**
@@ -108,7 +126,10 @@ export class Workspace {
   liveParams: URLSearchParams | null = null;
   /** The number of injections that the last `start` took over, and how many of them applied. */
   repeated = { count: 0, applied: 0 };
+  /** Resolves once the live fork that the user has left is in its tree. */
+  shelving: Promise<void> = Promise.resolve();
   readonly host: WorkspaceHost;
+  private keptTrees: KeptTree[] = [];
   /** Cancels the `start` that is in progress, if any. */
   private starting: AbortController | null = null;
   private entries: readonly CatalogueEntry[] | null = null;
@@ -126,23 +147,63 @@ export class Workspace {
     return this.entries;
   }
 
-  /** Starts over with a newly loaded run, discarding earlier forks. */
+  /** Shows a newly loaded run. If it is part of a tree of forks that the user has left, that tree returns. */
   adopt(run: LoadedRun, address: URL): void {
     this.leave();
     this.liveParams = null;
-    this.branches = new Branches(t`the run`, run);
+    const isSame = (each: Branch<LoadedRun>): boolean => each.run.model.info.digest === run.model.info.digest;
+    const { branches } = this.keptTrees.findLast((tree) => tree.branches.list.some(isSame)) ?? {};
+    const known = branches?.list.find(isSame);
+    if (known !== undefined) branches?.replace(known.id, { ...run, command: known.run.command });
+    this.branches = branches ?? new Branches(t`the run`, run);
     this.mismatch = linkMismatch(address, run.model.info);
   }
 
-  /** Closes the live run and discards all runs. */
+  /** Closes the live run, and puts the forks aside. */
   leave(): void {
     this.starting?.abort();
     this.starting = null;
     this.isDropped = false;
-    this.underway?.live.close();
-    this.underway = null;
+    this.shelve();
     this.branches = null;
     this.mismatch = null;
+  }
+
+  /** Keeps the tree if it has forks, and closes the live run. A live fork joins the tree as far as it has come. */
+  private shelve(): void {
+    const { branches, underway } = this;
+    this.underway = null;
+    if (branches === null) return underway?.live.close();
+    if (underway === null && branches.list.length === 1) return;
+    const tree = this.keptTrees.find((each) => each.branches === branches) ?? {
+      branches,
+      liveForks: new Map(),
+    };
+    this.keptTrees = [...this.keptTrees.filter((each) => each !== tree), tree].slice(-keptTreesMax);
+    if (underway === null) return;
+    const { live } = underway;
+    live.pause();
+    this.shelving = live
+      .finish()
+      .then(loaded)
+      .then((run) => {
+        const { shown } = branches;
+        tree.liveForks.set(forkKey(live), placeFork(branches, run, underway).id);
+        branches.show(shown.id);
+      })
+      // A run that has failed has no trace to list. Its address still opens it.
+      .catch(() => undefined)
+      .finally(() => live.close());
+  }
+
+  /** Makes a live run the active one, in its tree if it is a fork that the user has left. */
+  private resume(live: LiveRun): void {
+    const key = forkKey(live);
+    const tree = this.keptTrees.findLast(({ liveForks }) => liveForks.has(key));
+    const fork = tree?.branches.list[tree.liveForks.get(key) ?? -1];
+    const { name = t`the live run`, atNs = 0, parent = -1 } = fork ?? {};
+    this.branches = tree?.branches ?? null;
+    this.underway = { live, name, atNs, parent, ...(fork && { id: fork.id }) };
   }
 
   /**
@@ -168,12 +229,13 @@ export class Workspace {
       // Wait for a leader only if the run has etcd members. Other systems may never have one.
       if (start.toLeader && !hasActed && nowNs === null && live.model.members.length > 0)
         await live.until((model) => leaderOf(model) !== null, electionNsMax);
+      await this.shelving;
       // The user may have navigated away in the meantime.
       stop.signal.throwIfAborted();
       this.repeated = { count: injections.length, applied };
       if (applied < injections.length)
         this.mismatch = t`Actions in the address that do not apply to this run: ${injections.length - applied} of ${injections.length}.`;
-      this.underway = { live, name: t`the live run`, atNs: 0, parent: -1 };
+      this.resume(live);
       return live.model;
     } finally {
       if (this.starting === stop) this.starting = null;
@@ -298,12 +360,8 @@ export class Workspace {
     const run = await loaded(await underway.live.finish());
     underway.live.close();
     this.underway = null;
-    this.keep({ ...run, command: underway.command }, underway);
-  }
-
-  private keep(run: LoadedRun, { name, atNs, parent }: Omit<ActiveLiveRun, 'live'>): void {
-    if (this.branches === null) this.branches = new Branches(name, run);
-    else this.branches.add(name, atNs, run, parent);
+    if (this.branches === null) this.branches = new Branches(underway.name, run);
+    else placeFork(this.branches, run, underway);
   }
 
   /** Ends the live run, checks it and shows it as a recorded run. */
@@ -324,8 +382,7 @@ export class Workspace {
 
   async show(branch: Branch<LoadedRun>): Promise<void> {
     if (this.branches === null) return;
-    this.underway?.live.close();
-    this.underway = null;
+    this.shelve();
     await this.present(this.branches.show(branch.id).run);
   }
 
@@ -391,6 +448,15 @@ export class Workspace {
   }
 }
 
+/** Puts a fork that has ended into its tree, and selects it. */
+function placeFork(
+  branches: Branches<LoadedRun>,
+  run: LoadedRun,
+  { id, name, atNs, parent, command }: ActiveLiveRun,
+): Branch<LoadedRun> {
+  return id === undefined ? branches.add(name, atNs, { ...run, command }, parent) : branches.replace(id, run);
+}
+
 /** Returns the address of a fork that continues live. It stays on the stage or on the lanes. */
 async function paramsOfFork({ spec, injections, nowNs }: LiveRun): Promise<URLSearchParams> {
   const [params, acts] = await Promise.all([runParams(spec), packInjections(injections)]);
@@ -450,6 +516,11 @@ export class Branches<Run> {
     if (branch === undefined) throw new RangeError(t`there is no run ${id}`);
     this.shownId = id;
     return branch;
+  }
+
+  /** Gives a branch another run, and selects it. */
+  replace(id: number, run: Run): Branch<Run> {
+    return (this.all[id] = { ...this.show(id), run });
   }
 
   parentOf({ parent }: Branch<Run>): Branch<Run> | null {

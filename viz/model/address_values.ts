@@ -12,10 +12,19 @@ export type RefusalHandler = (name: string, message: string) => void;
 
 /** Longer names and values are shortened in a message. */
 const quotedLengthMax = 60;
+const listedMax = 6;
 
 /** Returns a decimal number, such as `2.5` or `3e9`, or NaN. `Number` would also accept '' and `0x10`. */
 export function parseDecimal(text: string): number {
   return /^-?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
+}
+
+/** Names the valid values. Many numbers are a slider's, and so have equal distances. */
+function describeChoices(values: readonly (string | number)[]): string {
+  const [first, second] = values;
+  if (values.length <= listedMax || typeof first !== 'number' || typeof second !== 'number')
+    return t`expected one of ${values.join(', ')}`;
+  return t`expected a number from ${String(first)} to ${String(values.at(-1))}, in steps of ${String(second - first)}`;
 }
 
 /** The parameters of an address. Each reader returns undefined for one that is absent or refused. */
@@ -71,7 +80,7 @@ export class AddressValues {
   oneOf<Value extends string | number>(name: string, values: readonly Value[]): Value | undefined {
     const parse = (text: string): Value | undefined =>
       values.find((value) => value === text || value === parseDecimal(text));
-    return this.parsed(name, parse, t`expected one of ${values.join(', ')}`);
+    return this.parsed(name, parse, describeChoices(values));
   }
 
   /** Reads a switch, which is written `name` or `name=on`. */

@@ -8,7 +8,6 @@ interface RequestFields {
   readonly value?: unknown;
   readonly rangeEnd?: unknown;
   readonly revision?: unknown;
-  readonly serializable?: unknown;
   readonly compares?: unknown;
   readonly success?: unknown;
   readonly failure?: unknown;
@@ -22,7 +21,7 @@ const valueLengthMax = 24;
  * undefined if the operation's own label is as good.
  */
 export function briefRequest(request: RequestFields): string | undefined {
-  const { kind, key, value, rangeEnd, revision, serializable } = request;
+  const { kind, key, value, rangeEnd, revision } = request;
   if (kind === 'txn') return briefTransaction(request);
   if (typeof key !== 'string') return undefined;
   if (typeof value === 'string' && value.length > valueLengthMax)
@@ -31,7 +30,7 @@ export function briefRequest(request: RequestFields): string | undefined {
   if (rangeEnd !== undefined && !isPrefix) return undefined;
   const keys = isPrefix ? `${key}*` : key;
   if (kind === 'deleteRange') return `delete ${keys}`;
-  return kind === 'range' && revision === undefined && serializable !== true ? `get ${keys}` : undefined;
+  return kind === 'range' && revision === undefined ? `get ${keys}` : undefined;
 }
 
 function briefTransaction(request: RequestFields): string {

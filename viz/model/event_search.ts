@@ -9,6 +9,8 @@
  *     3. the events that have the whole query as a phrase, because a log line may contain `key:7` or `t:x`
  *     4. the events that pass the filters, and have the only word within a longer one
  */
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import { matchesWildcards } from '../../sim/base/wildcards.ts';
 import { argument, Kind, kindSchemas, textPositions } from '../../sim/trace/kinds.ts';
 import { type ChapterLine, chaptersOf } from './chapters.ts';
@@ -17,8 +19,8 @@ import { argumentCells, tableCells } from './event_rows.ts';
 import { groupNames, isOwn, messageChip, typeOf } from './messages.ts';
 import { keysIn } from './operations.ts';
 import type { RunModel } from './run_model.ts';
-import { normalized, type Query, type QueryField } from './search_query.ts';
-import { inEachLanguage, plainName, translated, translatedMessage } from './text.ts';
+import { fieldNames, normalized, type Query, type QueryField } from './search_query.ts';
+import { inEachLanguage, plainName, t, translated, translatedMessage } from './text.ts';
 
 type EventTest = (event: number) => boolean;
 
@@ -70,6 +72,41 @@ export class Finder {
       if (hits !== null && hits.length > 0) return hits;
     }
     return new Int32Array(0);
+  }
+
+  /** Explains a query without hits, if one of its filters matches nothing by itself. Otherwise returns ''. */
+  whyNoHits({ error, fields, rangesNs, words }: Query): string {
+    if (error !== '') return error;
+    const { trace, durationNs } = this.model;
+    for (const [field, values] of fields) {
+      const test = this.fieldTest(field, values);
+      if (trace.kinds.subarray(0, trace.length).some((_, event) => test(event))) continue;
+      const [name, given, known] = [fieldNames()[field], values.join(','), this.valuesOf(field)];
+      return known.length === 0
+        ? t`${name}: no event of this run has "${given}"`
+        : t`${name}: expected one of ${known.join(', ')}, got "${given}"`;
+    }
+    if (rangesNs.length > 0 && rangesNs.every(([fromNs]) => fromNs > durationNs))
+      return t`t: the run ends at ${formatVirtualTime(durationNs)}`;
+    const [unknown] = words.flatMap((word) => /^\p{L}+(?=[:\uff1a])/u.exec(word) ?? []);
+    const filters = [...Object.values(fieldNames()), 't'];
+    if (unknown === undefined) return '';
+    return filters.includes(unknown)
+      ? t`${unknown}: expected a value right after the colon`
+      : t`${unknown}: there is no such filter. The filters are ${filters.join(', ')}`;
+  }
+
+  /** Returns the values with which a filter matches in this run, if they are few. */
+  private valuesOf(field: QueryField): string[] {
+    const { trace, messages, info } = this.model;
+    const distinct = (column: Uint8Array | Uint16Array, length: number): number[] =>
+      [...new Set(column.subarray(0, length))].sort((a, b) => a - b);
+    if (field === 'node')
+      return [...new Set(distinct(trace.lanes, trace.length).flatMap((id) => namesOfLane(info.lanes[id])))];
+    if (field === 'kind')
+      return distinct(trace.kinds, trace.length).flatMap((kind) => kindSchemas[kind]?.name ?? []);
+    if (field !== 'type') return [];
+    return distinct(messages.types, messages.length).map((type) => typeOf(type, messages.ownTypes).name);
   }
 
   private *scan(test: EventTest): Generator<number, Int32Array> {
@@ -124,7 +161,7 @@ export class Finder {
     switch (field) {
       case 'node': {
         const named = new Set(
-          info.lanes.filter(({ name }) => matchesAny(values, [name])).map(({ id }) => id),
+          info.lanes.filter((lane) => matchesAny(values, namesOfLane(lane))).map(({ id }) => id),
         );
         return (event) => named.has(trace.lanes[event] as number);
       }
@@ -231,6 +268,9 @@ function matchesAny(patterns: readonly string[], names: readonly string[]): bool
     );
   });
 }
+
+/** A machine is also found by the name of its group. */
+const namesOfLane = (lane: Lane | undefined): string[] => [lane?.group ?? [], lane?.name ?? []].flat();
 
 const translations = (english: string): string[] => inEachLanguage(() => translated(english));
 

@@ -69,7 +69,7 @@ export interface PutAfterCrashes {
 export interface PowerCutOutcome {
   /** The times of the put's stages, in a run that is the same up to the power loss but has none. */
   readonly stagesMs: Readonly<
-    Record<'walWrite' | 'walSynced' | 'response' | 'backendWrite' | 'backendSynced', number>
+    Record<'walWrite' | 'walSynced' | 'response' | 'backendWrite' | 'pagesSynced' | 'backendSynced', number>
   >;
   readonly isAcknowledged: boolean;
   /** Whether each file has the put after the power loss, before the member restarts. */

@@ -196,21 +196,25 @@ export class OperationTable {
     const invokeEvent = columns.invokeEvents[row] as number;
     const returnEvent = columns.returnEvents[row] as number;
     const text = trace.text(invokeEvent, invokeText);
-    const kind = trace.arg(invokeEvent, invokeKind);
     const status = columns.statuses[row] as number;
     const id = columns.ids[row] as number;
     const request = fieldsOf(text);
-    const response = returnEvent < 0 ? {} : fieldsOf(trace.text(returnEvent, returnText));
+    const recorded = returnEvent < 0 ? {} : fieldsOf(trace.text(returnEvent, returnText));
+    const read = status === Status.ok ? valueRead(request, recorded) : undefined;
+    const response = read === undefined ? recorded : { ...recorded, value: read };
+    const kind = trace.arg(invokeEvent, invokeKind);
+    const label = formatCall(kind, request, text);
     return {
       id,
       lane: columns.lanes[row] as number,
       kind,
       key: keyOf(text),
-      method: methodOf(trace, invokeEvent),
+      method: read === undefined ? methodOf(trace, invokeEvent) : 'get',
       request,
       response,
-      label: formatCall(kind, request, text),
-      result: returnEvent < 0 ? '' : formatResult(kind, status, response, formatCall(kind, request, text)),
+      label,
+      result:
+        returnEvent < 0 ? '' : formatResult(read === undefined ? kind : getKind, status, response, label),
       invokeEvent,
       returnEvent,
       startNs: columns.startNs[row] as number,
@@ -283,6 +287,20 @@ export function keysIn(text: string): string[] {
   return partsOf(fieldsOf(text))
     .flatMap((part) => [part['key'], part['keys']].flat())
     .filter((each) => typeof each === 'string');
+}
+
+const getKind = operationKindNames.indexOf('get');
+
+/** Whether a request is a get that the trace records as a range, because it has options such as `serializable`. */
+const isRangeOfOneKey = ({ kind, rangeEnd }: Fields): boolean => kind === 'range' && rangeEnd === undefined;
+
+/** Returns the value that such a get has read, null if the key is absent, or undefined if the trace lacks it. */
+function valueRead(request: Fields, { description, count }: Fields): string | null | undefined {
+  if (!isRangeOfOneKey(request) || typeof description !== 'string') return undefined;
+  // The trace has the value only in the description, which is part of the digest.
+  const prefix = `${formatValue(request['key'])} = `;
+  if (count === 0) return null;
+  return description.startsWith(prefix) ? description.slice(prefix.length) : undefined;
 }
 
 /** Returns the `Operation.method` of an invoke event. */
@@ -428,7 +446,9 @@ function formatCall(kind: number, request: Fields, text: string): string {
       return `swap ${key}: ${formatValue(fields.expected)} \u2192 ${formatValue(fields.value)}`;
     default:
       return typeof fields.description === 'string'
-        ? operationLabel(fields.description)
+        ? operationLabel(
+            isRangeOfOneKey(request) ? fields.description.replace(/^range/, 'get') : fields.description,
+          )
         : typeof fields.name === 'string'
           ? fields.name
           : text || 'operation';

@@ -54,6 +54,7 @@ export function parseQuery(typed: string): Query {
       const range = timeRange(value);
       if (range === null)
         error = t`t: expected a time such as 2s or a range such as 100ms..2s, got "${value}"`;
+      else if (range[0] > range[1]) error = t`t: expected the earlier time first, got "${value}"`;
       else rangesNs.push(range);
     } else if (field === undefined) words.push(part);
     else {

@@ -21,6 +21,7 @@ import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '..
 import { logLane } from '../model/logs.ts';
 import { carriedOperations, originOf } from '../model/operation_path.ts';
 import type { Operation } from '../model/operations.ts';
+import type { RunModel } from '../model/run_model.ts';
 import { formatCount, translatable, plainName, t, translated, translatedMessage } from '../model/text.ts';
 import { detailOf, serviceEventsAt, sourceOfEvent } from '../model/detail.ts';
 import { describeFate } from '../report/describe_step.ts';
@@ -207,11 +208,7 @@ function chainSection(
   const other = otherEnd(trace, model.messages, effects, event);
   const caused = [...effects.of(event)];
   const more = caused.length - effectsMax;
-  // List the other effects of this event's cause. One input can make a member do several things, and all of
-  // them have that input as their cause.
-  const siblings = (cause < 0 ? [] : [...effects.of(cause)])
-    .filter((effect) => effect !== event && trace.kinds[effect] !== Kind.log)
-    .slice(0, siblingsMax);
+  const siblings = othersInStep(model, event).slice(0, siblingsMax);
   return section(
     t`Cause and effect`,
     h('h4', {}, t`caused by `, origin === cause ? h('kbd', {}, '[') : null),
@@ -225,6 +222,20 @@ function chainSection(
       : caused.slice(0, effectsMax).map(link)),
     more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
     ...(siblings.length === 0 ? [] : [h('h4', {}, t`in the same step`), ...siblings.map(link)]),
+  );
+}
+
+/**
+ * Returns the other things that a process did in response to the same input. A cause can also have effects
+ * at other times, through the timers that it has set.
+ */
+export function othersInStep({ trace, effects }: RunModel, event: number): number[] {
+  const { causes, timesNs, lanes, kinds } = trace;
+  const cause = causes[event] as number;
+  const isInStep = (other: number): boolean =>
+    timesNs[other] === timesNs[event] && lanes[other] === lanes[event];
+  return (cause < 0 ? [] : [...effects.of(cause)]).filter(
+    (other) => other !== event && kinds[other] !== Kind.log && isInStep(other),
   );
 }
 

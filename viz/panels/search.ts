@@ -102,7 +102,7 @@ export class SearchBar {
     }
     this.running = null;
     this.count.ariaBusy = 'false';
-    this.error = step.value.length === 0 ? query.error : '';
+    this.error = step.value.length === 0 ? this.finder.whyNoHits(query) : '';
     this.session.setSearchResults(step.value, text);
     performance.measure('detcd search', 'detcd search');
     onFound?.();
@@ -114,7 +114,7 @@ export class SearchBar {
     const all = formatCount(hits.length);
     const position = at >= 0 ? t`${formatCount(at + 1)} of ${all}` : all;
     this.count.textContent = this.error || (this.input.value.trim() === '' ? '' : position);
-    this.count.title = this.error;
+    this.count.classList.toggle('is-error', this.error !== '');
     this.input.setAttribute('aria-invalid', String(this.error !== ''));
   }
 }

@@ -15,6 +15,7 @@ import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { LaneId } from '../../sim/base/lane.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import type { Refusal } from '../../sim/trace/facts/refusals.ts';
 import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { plainCall, plainResponse } from '../drawing/ring_clients.ts';
@@ -143,6 +144,15 @@ function latestNews(
   return electionNs >= sinceNs ? electionNews(model, election) : undefined;
 }
 
+/** A refusal is the headline for at most this long. A candidate that keeps failing tries again sooner. */
+const refusalNewsNs = 2e9;
+
+/** Whether a follower has accepted entries between its rejection of an append and `atNs`. */
+function hasAccepted({ facts }: RunModel, { lane, event }: Refusal, atNs: number): boolean {
+  const [before, now] = [event, facts.eventAt(atNs)].map((at) => facts.stateAt(lane, at).lastIndex ?? 0);
+  return now !== before;
+}
+
 /** Describes the last overwrite or refusal after `sinceNs`, and up to `atNs`. */
 function reasonNews(model: RunModel, sinceNs: number, atNs: number): string | undefined {
   const overwrite = model.losses?.findLast(
@@ -151,9 +161,9 @@ function reasonNews(model: RunModel, sinceNs: number, atNs: number): string | un
   // The leader's other appends were rejected for the same conflict, which is now repaired.
   const refusal = refusalBetween(
     model,
-    sinceNs,
+    Math.max(sinceNs, atNs - refusalNewsNs),
     atNs,
-    ({ type }) => overwrite === undefined || type !== 'MsgApp',
+    (each) => each.type !== 'MsgApp' || (overwrite === undefined && !hasAccepted(model, each, atNs)),
   );
   if (refusal !== undefined && refusal.event > (overwrite?.event ?? -1))
     return describeRefusal(model, refusal);

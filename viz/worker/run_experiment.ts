@@ -250,6 +250,7 @@ function stagesOfPut(run: Run): PowerCutOutcome['stagesMs'] {
     walSynced: Math.min(...timesOf('syncDone', '.wal')),
     response: Math.min(...timesOf('return')),
     backendWrite: Math.min(...timesOf('write', '/db')),
+    pagesSynced: Math.min(...timesOf('syncDone', '/db')),
     backendSynced: Math.max(...timesOf('syncDone', '/db')),
   };
 }

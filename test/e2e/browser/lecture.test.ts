@@ -173,60 +173,46 @@ describePage('a lecture with a live cluster', (stage) => {
     await page.close();
   });
 
-  it('builds Figure 8 of the Raft paper in at most 25 actions', async () => {
+  it('builds Figure 8 of the Raft paper in at most 25 clicks, by the recipe of teach.md', async () => {
     const { page, errors } = await open('#live=on&members=5');
-    let actions = 0;
-    const act = async (work: Promise<unknown>): Promise<void> => {
-      actions++;
-      await work;
+    await page.evaluate(`window.clicks = 0; addEventListener('pointerdown', () => window.clicks++, true)`);
+    const act = async (name: string, entry: string | RegExp): Promise<void> => {
+      await actOn(page, name, entry);
       await settled(page);
     };
-    const elect = async (name: string): Promise<void> => {
-      await act(actOn(page, name, 'elect this member'));
-      expect(await machine(page, `${name}: leader`).count(), name).toBe(1);
+    const skip = async (): Promise<void> => {
+      await click(page, /^\+1 s/);
+      await settled(page);
     };
-    const replicate = (name: string, ...followers: string[]): Promise<void> =>
-      act(
-        (async () => {
-          await machine(page, `${name}:`).click();
-          await choose(page, 'replicate only to');
-          for (const each of followers) await page.getByRole('menuitemcheckbox', { name: each }).click();
-          expect(await axeViolations(page)).toEqual([]);
-          await choose(page, 'the checked members');
-        })(),
-      );
-    const skip = (): Promise<void> => act(page.keyboard.press('End'));
     /** Returns the x of each cell with the put. */
     const copies = (): Promise<number[]> =>
       page.evaluate(
         `[...document.querySelectorAll('.ring-labels text')].filter((text) => text.textContent === 'a = 1').map((text) => text.x.baseVal[0].value)`,
       );
-    if ((await nameOf(page, 'leader')) !== 'n1') await elect('n1');
-    await skip();
-    await replicate('n1', 'n2');
+    await act('n1', 'elect this member');
+    await act('n1', /^n2$/);
     await machine(page, 'n1:').click();
+    expect(await axeViolations(page)).toEqual([]);
     await choose(page, 'put a key');
-    await act(click(page, 'Send'));
+    await click(page, 'Send');
+    await settled(page);
     await skip();
-    const [column] = await copies();
-    expect(await copies()).toEqual([column, column]);
-    await act(actOn(page, 'n1', /^crash/));
-    await elect('n5');
-    await replicate('n5');
-    await skip();
-    await act(actOn(page, 'n5', /^crash/));
-    await elect('n1');
-    await replicate('n1', 'n3');
+    expect(await copies()).toHaveLength(2);
+    await act('n1', /^crash/);
+    await act('n5', 'elect this member');
+    await act('n5', 'power loss after its write');
+    await act('n1', 'elect this member');
+    await act('n1', /^n3$/);
     await skip();
     // A majority has the put, and it is still not committed.
-    expect(await copies()).toEqual([column, column, column]);
-    await act(actOn(page, 'n1', /^crash/));
-    await elect('n5');
-    await replicate('n5', 'n1', 'n2', 'n3', 'n4');
+    expect(await copies()).toHaveLength(3);
+    await act('n1', /^crash/);
+    await act('n5', 'elect this member');
     await skip();
-    expect(await news(page)).toMatch(/^n5 overwrites entr.*\(a = 1\) on n[23]$/);
-    expect(await copies()).toEqual([column]);
-    expect(actions).toBeLessThanOrEqual(25);
+    const [, index] = /^n5 overwrites entr\D*(\d+).*\(a = 1\) on n[23]$/.exec((await news(page)) ?? '') ?? [];
+    expect(await labels(page)).toContain(index);
+    expect(await copies()).toHaveLength(1);
+    expect(await page.evaluate('window.clicks')).toBeLessThanOrEqual(25);
     await click(page, 'Finish and check');
     await page.waitForSelector('.verdict.passed');
     expect(errors).toEqual([]);

@@ -28,3 +28,10 @@ it.each([
   expect(readPlace(findLesson(id) as Lesson, values)).toEqual({ step, settings });
   expect(refused).toEqual(expected);
 });
+
+it('names the range of a slider instead of its values', () => {
+  const messages: string[] = [];
+  const params = new URLSearchParams('experiment&cut=-5');
+  readPlace(findLesson('wal') as Lesson, new AddressValues(params, (_, message) => messages.push(message)));
+  expect(messages).toEqual(['cut=-5: expected a number from 0 to 200, in steps of 4']);
+});

@@ -6,7 +6,6 @@ import { describe, expect, it } from 'vitest';
 import type { FaultAction } from '../../../sim/faults/schedule.ts';
 import type { ClientCall } from '../../../sim/services/etcd/faults/client.ts';
 import { Kind } from '../../../sim/trace/kinds.ts';
-import { replicateOnly, shapeOf } from '../../../viz/live/acts.ts';
 import { Status } from '../../../viz/model/operations.ts';
 import { idle, Player } from '../live/player.ts';
 
@@ -75,12 +74,10 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
     const player = cluster(3);
     const { leader } = player;
     const { commit } = stateOf(player, leader);
-    inject(
-      player,
-      1,
-      ...replicateOnly(leader, followersOf(player).slice(0, 1), shapeOf(player.model.info.lanes)),
-      { kind: 'diskStall', member: leader },
-    );
+    inject(player, 1, ...player.replicateOnly(followersOf(player).slice(0, 1)), {
+      kind: 'diskStall',
+      member: leader,
+    });
     put(player, '1', 50);
     expect(stateOf(player, leader).commit).toBe(commit);
     inject(player, 50, { kind: 'diskRelease', member: leader });
@@ -90,7 +87,7 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
   it('log-conflict: with the same last term, the shorter log loses and the longer one wins', () => {
     const player = cluster(3);
     const [{ leader }, [longer = 0, shorter = 0]] = [player, followersOf(player)];
-    inject(player, 1, ...replicateOnly(leader, [longer], shapeOf(player.model.info.lanes)));
+    inject(player, 1, ...player.replicateOnly([longer]));
     put(player, '1');
     inject(player, 1, { kind: 'crash', member: leader, mode: 'drop' });
     // The first timeout only ends the longer log's trust in the dead leader, because its requests are lost.
@@ -109,12 +106,8 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
 
   it('majority: half of the members are too few, and a write without a response may still be stored', () => {
     const player = cluster(4);
-    const { leader } = player;
-    inject(
-      player,
-      1,
-      ...replicateOnly(leader, followersOf(player).slice(0, 1), shapeOf(player.model.info.lanes)),
-    );
+
+    inject(player, 1, ...player.replicateOnly(followersOf(player).slice(0, 1)));
     expect(put(player, '1', 10_000).status).not.toBe(Status.ok);
     inject(player, 500, { kind: 'heal' });
     expect(call(player, { kind: 'get', key: 'x' }).response['value']).toBe('1');
@@ -124,7 +117,7 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
     const player = cluster(1);
     for (const value of ['1', '2', '3']) put(player, value);
     call(player, { kind: 'compact', revision: 3 });
-    expect(call(player, { kind: 'get', key: 'x', revision: 3 }).result).toContain('x = 2');
+    expect(call(player, { kind: 'get', key: 'x', revision: 3 }).result).toBe('= 2');
     expect(call(player, { kind: 'get', key: 'x', revision: 2 }).status).not.toBe(Status.ok);
     call(player, { kind: 'delete', key: 'y' });
     expect(stateOf(player, 1).revision).toBe(4);
@@ -136,7 +129,7 @@ describe('the other side of a rule', { tags: 'slow' }, () => {
     put(player, '1');
     inject(player, 1, { kind: 'partition', from: [player.leader, other], to: [via] });
     put(player, '2');
-    expect(call(player, { kind: 'get', key: 'x', serializable: true, via }).result).toContain('x = 1');
+    expect(call(player, { kind: 'get', key: 'x', serializable: true, via }).result).toBe('= 1');
   });
 
   it('lease: a new leader restarts the TTL, so the key outlives it', () => {

@@ -156,7 +156,7 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
     },
   ],
   mvcc: [
-    { 'The old value stays': (w) => w.after('c1 return ok', /^range x.*cat/) },
+    { 'The old value stays': (w) => w.after('c1 return ok', /^get x.*cat/) },
     { 'At revision 2, x is cat': (w) => w.is(w.next('c1 return'), 'return ok', /cat/) },
     { 'A delete adds a record': (w) => w.during(`${w.leader()} apply revision=5`) },
     { 'Old revisions go, the size stays': (w) => !w.during('truncate') },
@@ -165,7 +165,7 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
   ],
   isolation: [
     { 'Both keys change in one revision': (w) => w.during('apply revision=3') === 1 },
-    { 'c1 still sees b = 40': (w) => w.is(w.next('c1 return'), 'return ok', /^range b at revision 2/) },
+    { 'c1 still sees b = 40': (w) => w.is(w.next('c1 return'), 'return ok', /^get b at revision 2/) },
     { 'The condition stops the write': (w) => w.state('n1', w.shown).revision === 3 },
     { 'The reader’s revision is gone': (w) => w.is(w.next('c1 return'), 'return', /compacted/) },
   ],

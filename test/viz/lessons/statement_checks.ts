@@ -65,7 +65,7 @@ const agree: StatementChecks[] = [
   {
     'c2 asks {}: *get* x, quickly.': (w, away) => [
       w.cutOff() === away,
-      w.is(w.at, 'c2 invoke', /^range x/),
+      w.is(w.at, 'c2 invoke', /^get x, serializable/),
       w.during(`${away} requestDeliver from=c2`),
     ],
     'That means: “return your copy of x, without checking with the others”.': (w) => [
@@ -74,7 +74,7 @@ const agree: StatementChecks[] = [
     ],
     'c1 has stored 2, but c2 receives 1.': (w) => [
       w.before('c1 return ok', /^put x = 2 /),
-      w.is(w.shown, 'c2 return ok', /-> x = 1$/),
+      w.is(w.shown, 'c2 return ok', /-> = 1$/),
     ],
     'If x counts free seats on a plane, that is a problem.': general,
   },
@@ -1066,7 +1066,7 @@ const quota: StatementChecks[] = [
       ];
     },
     'Until an operator *disarms* it, every member rejects puts.': general,
-    'Reads need no space.': (w) => w.is(w.shown, 'return ok', /^range/),
+    'Reads need no space.': (w) => w.is(w.shown, 'return ok', /^get/),
     'Deletes and compactions stay allowed, so that the cluster can recover.': (w) => [
       w.next('return ok', /^delete/) < w.next('invoke', /^alarm/),
       w.next('return ok', /^compact/) < w.next('invoke', /^alarm/),

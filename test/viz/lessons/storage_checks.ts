@@ -253,7 +253,7 @@ export const mvcc: StatementChecks[] = [
 export const isolation: StatementChecks[] = [
   {
     'c1 is adding up two accounts, and has read a = 60 at revision 2.': (w) => [
-      w.before('c1 return ok', /^range a at revision 2/),
+      w.before('c1 return ok', /^get a at revision 2/),
       step(w, 'response', firstRequest(w)).state.memory?.requests[0]?.result?.text === '60',
     ],
     'c2 moves 30 from a to b, in one indivisible *transaction*.': (w) =>

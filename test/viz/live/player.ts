@@ -3,6 +3,7 @@ import { runScenario } from '../../../sim/run/run.ts';
 import { actsOn, shapeOf, type Target } from '../../../viz/live/acts.ts';
 import { GrowingTrace } from '../../../viz/live/live_run.ts';
 import { factsAt } from '../../../viz/live/moment.ts';
+import { type FollowerLink, followerLinks, replicateOnly } from '../../../viz/live/replication.ts';
 import { specOf } from '../../../viz/model/run_source.ts';
 import type { LiveState, RunSpec } from '../../../viz/model/worker_protocol.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
@@ -41,6 +42,16 @@ export class Player {
 
   act(actions: readonly FaultAction[]): LiveState {
     return this.take(this.session.act(actions));
+  }
+
+  /** The leader's links. */
+  get links(): FollowerLink[] {
+    const { faults } = factsAt(this.model, this.nowNs);
+    return followerLinks(this.leader, shapeOf(this.model.info.lanes).etcdMembers, faults);
+  }
+
+  replicateOnly(followers: readonly number[]): FaultAction[] {
+    return replicateOnly(this.leader, followers, this.links);
   }
 
   menu(target: Target) {

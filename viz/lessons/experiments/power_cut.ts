@@ -29,7 +29,7 @@ function fact(name: string, isGood: boolean, text: string): HTMLElement {
 
 export const powerCut = defineExperiment('powerCut', {
   title: 'Cut the power at any instant',
-  text: 'n1 stores x = 1, and c1 sends put x = 2. A message takes 15 ms, and an fsync takes 20 ms. After the power loss, n1 restarts and c1 reads x. A real power loss may spare some unsynced writes, so you can choose that too.',
+  text: 'n1 stores x = 1, and c1 sends put x = 2. A message takes 15 ms, and an fsync takes 20 ms. The backend syncs its pages, and then the meta page that points to them. After the power loss, n1 restarts and c1 reads x. A real power loss may spare some unsynced writes, so you can choose that too.',
   tasks: [
     translatable('Find the first instant at which the put is safe.'),
     translatable('Can you lose a put that was acknowledged?'),
@@ -57,7 +57,7 @@ export const powerCut = defineExperiment('powerCut', {
   }),
 
   draw({ stagesMs, isAcknowledged, isInWal, isInBackend, value }, { cut }) {
-    const { walWrite, walSynced, response, backendWrite, backendSynced } = stagesMs;
+    const { walWrite, walSynced, response, backendWrite, pagesSynced, backendSynced } = stagesMs;
     const chart = new TimeChart(endMs);
     const held = (isThere: boolean): string => (isThere ? t`\u2713 has the put` : t`\u2717 lacks it`);
     return figure(
@@ -83,7 +83,8 @@ export const powerCut = defineExperiment('powerCut', {
         chart.lane(
           t`Backend`,
           chart.bar('active', walSynced, backendWrite, t`in the batch`),
-          chart.bar('pending', backendWrite, backendSynced, 'fsync'),
+          chart.bar('pending', backendWrite, pagesSynced, t`pages`),
+          chart.bar('pending', pagesSynced, backendSynced, t`meta`),
           chart.bar('good', backendSynced, endMs, t`on disk`),
         ),
         chart.span('chart-cut', cut, endMs),

@@ -9,7 +9,7 @@ import { confChangeOf } from '../../../../../core/raft/wire.ts';
 import { entryRequests } from '../../../../../core/server/apply.ts';
 import type { MemberConfig } from '../../../../../core/server/config.ts';
 import type { Member } from '../../../../../core/server/member.ts';
-import type { MemberState } from '../../../../../core/server/state.ts';
+import { isPromotion, type MemberState } from '../../../../../core/server/state.ts';
 import type { MvccStore } from '../../../../../core/store/mvcc/store.ts';
 import type {
   CopyView,
@@ -56,7 +56,8 @@ export class MemberViewer {
       data: this.copyOf(state.store),
       timer: this.timerOf(raft, member.lastTickNs / nsPerMs),
       votes: this.votesOf(raft, nowMs),
-      voters: raft.config.voters.length,
+      // A member that has applied its own removal has no quorum.
+      voters: raft.isLearner || raft.config.voters.includes(raft.id) ? raft.config.voters.length : undefined,
       log: this.logOf(raft, state),
       leases: leasesOf(state),
       watches,
@@ -186,6 +187,8 @@ export function commandOf(
     // A new cluster starts its log with its own members, in term 1.
     if (entry.term === 1) return { command: 'setup', isInternal: true };
     const change = unlessDamaged(() => confChangeOf(entry, ids)) ?? { changes: [] };
+    if ('type' in change && unlessDamaged(() => isPromotion(change)) === true)
+      return { command: `promote n${change.nodeId}` };
     const changes = 'changes' in change ? change.changes : [change];
     return { command: changes.map(({ type, nodeId }) => `${changeNames[type]} n${nodeId}`).join(', ') };
   }
