@@ -14,20 +14,13 @@ import {
   withoutRecovery,
 } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { fetchTrace } from '../model/fetch_trace.ts';
 import { leaderOf } from '../model/members.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { explainRerun, ReplayClient } from '../model/replay_client.ts';
 import type { RerunRequest } from '../../sim/trace/queries/replay_requests.ts';
-import {
-  callWorker,
-  fetchTrace,
-  linkParams,
-  liveScenarios,
-  runLive,
-  specOf,
-  workerClass,
-} from '../model/run_source.ts';
+import { callWorker, linkParams, liveScenarios, runLive, specOf, workerClass } from '../model/run_source.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import type {
   CatalogueEntry,
