@@ -32,6 +32,12 @@ export const subjects: Record<string, Subject> = {
     failing: 'a restart repeats a ticket',
     packages: 'bench/speed/verdict/nestjs',
   },
+  template: {
+    file: 'bench/speed/verdict/template/template.test.mjs',
+    passing: 'notes survives faults',
+    failing: 'a crash loses a note',
+    packages: 'bench/speed/verdict/template',
+  },
   go: {
     file: 'examples/raft-store/raft-store.test.ts',
     passing: 'with a barrier, reads are linearizable',
