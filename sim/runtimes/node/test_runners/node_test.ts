@@ -4,7 +4,7 @@
  */
 import { readOnlyBuiltinOf } from '../builtins.ts';
 import { instantiateBuiltin } from '../internals.ts';
-import { type NodeProcess, replace } from '../process.ts';
+import { type Callback, type NodeProcess, replace } from '../process.ts';
 import { type TestProcess, testProcessOf } from './test_process.ts';
 
 /** A test, a suite, a hook or the root, in `internal/test_runner/test`. */
@@ -25,7 +25,9 @@ interface Task {
 type Classes = Readonly<Record<'Test' | 'Suite', new () => object>>;
 
 /** The modules of which the runner must use the process's instance. */
-const simulatedModules = ['timers', 'timers/promises', 'async_hooks', 'fs', 'os'];
+const simulatedModules = ['timers', 'timers/promises', 'async_hooks'];
+/** Like those, but the runner takes only functions from them, and rarely calls one. They load on that call. */
+const lazyModules = ['fs', 'os'];
 
 /** Returns a process's runner. Use it through `process.own`. */
 export const nodeTestOf = (process: NodeProcess): NodeTest => new NodeTest(process.own(testProcessOf));
@@ -85,6 +87,7 @@ class NodeTest {
   private require(id: string): object | undefined {
     const { process } = this.test;
     if (simulatedModules.includes(id)) return readOnlyBuiltinOf(process, id);
+    if (lazyModules.includes(id)) return lazyFunctionsOf(process, id);
     if (id === 'internal/test_runner/runner') return this.test.refusing('test', ['run']);
     if (id !== 'test' && !id.startsWith('internal/test_runner/')) return undefined;
     if (!this.modules.has(id)) {
@@ -148,6 +151,14 @@ class NodeTest {
     if (!this.isSuite(task)) listener.onTestEnd(nameOf(task), failure ?? 'passed');
     else if (failure !== undefined) listener.onFileFailure(failure);
   }
+}
+
+function lazyFunctionsOf(process: NodeProcess, id: string): object {
+  const get =
+    (_: object, name: string) =>
+    (...args: unknown[]): unknown =>
+      (Reflect.get(readOnlyBuiltinOf(process, id), name) as Callback)(...args);
+  return new Proxy({}, { get });
 }
 
 const rootOf = (task: Task): Task => (task.parent === null ? task : rootOf(task.parent));
