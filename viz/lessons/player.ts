@@ -486,13 +486,24 @@ class LessonPanel {
     this.writeNotes();
     element.scrollTop = 0;
     // If the answer does not fit, first drop the choices that are neither right nor the learner's.
-    element.classList.remove('is-crowded');
+    element.classList.remove('is-crowded', 'is-tight');
     element.classList.toggle('is-crowded', element.scrollHeight > element.clientHeight);
     element.style.scrollPaddingTop = `${head.offsetHeight}px`;
     const isUnderHead = (part: Element): boolean =>
       part.getBoundingClientRect().top < head.getBoundingClientRect().bottom - 1;
     const wanted = element.querySelector('.lesson-answer') ?? element.querySelector('.lesson-question');
     wanted?.scrollIntoView({ block: 'nearest' });
+    const terms = element.querySelector('.lesson-terms');
+    if (place.chosen === null && wanted !== null && terms !== null && isUnderHead(terms)) {
+      element.classList.add('is-tight');
+      const [panel, first, last] = [element, terms, wanted].map((part) => part.getBoundingClientRect()) as [
+        DOMRect,
+        DOMRect,
+        DOMRect,
+      ];
+      // If even that is not enough, the choices stay in view.
+      element.scrollTop += Math.max(first.top - panel.top - 4, last.bottom - panel.bottom);
+    }
     // If the answer has pushed its question out of view, it repeats it, with the right choice.
     const prompt = element.querySelector('legend');
     if (wanted?.matches('.lesson-answer') !== true || prompt === null) return;

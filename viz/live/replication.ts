@@ -55,8 +55,9 @@ export function replicateOnly(
 ): FaultAction[] {
   const from = [leader];
   const isChosen = ({ follower }: FollowerLink): boolean => followers.includes(follower);
+  if (links.every((link) => link.isExcluded !== isChosen(link))) return [];
   const opened = links.filter((link) => link.isExcluded && isChosen(link));
-  const closed = links.filter((link) => !link.isExcluded && !isChosen(link));
+  const closed = links.filter((link) => !isChosen(link));
   const actions: Extract<FaultAction, { kind: 'release' | 'partition' | 'hold' }>[] = [
     { kind: 'release', from, to: opened.map(({ follower }) => follower) },
     // A release ends every block of a link, so the others are injected again.

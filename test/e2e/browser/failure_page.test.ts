@@ -62,6 +62,24 @@ describePage('a failing run', (stage) => {
     return page;
   }
 
+  it('shows that its side panel scrolls in a short window, and breaks no word of a state on a phone', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#trace=traces/run/trace.detcd&report`, {
+      reducedMotion: 'reduce',
+    });
+    await page.setViewportSize({ width: 1280, height: 664 });
+    const cue = () =>
+      page.evaluate(`getComputedStyle(document.querySelector('.report-side'), '::after').opacity`);
+    await page.locator('.report-side').waitFor();
+    await expect.poll(cue).toBe('1');
+    await page.evaluate(`document.querySelector('.report-side').scrollTop = 1e6`);
+    await expect.poll(cue).toBe('0');
+    await page.setViewportSize({ width: 390, height: 664 });
+    const states = await page.locator('.sequence-states > span > span').all();
+    expect(states.length).toBeGreaterThan(0);
+    for (const state of states) expect((await state.boundingBox())?.height).toBeLessThan(24);
+    await page.close();
+  });
+
   it('opens with the violation and the experiments, and shades their window', async () => {
     const explanation = run.info.explanation ?? expect.unreachable();
     const { atNs, events } = explanation.steps.at(-3) ?? expect.unreachable();

@@ -10,7 +10,9 @@ const isInPanel = (page: Page, selector: string): Promise<boolean> =>
   page.evaluate(`[...document.querySelectorAll('${selector}')].some((element) => {
     const boxOf = (name) => document.querySelector(name).getBoundingClientRect();
     const { top, bottom } = element.getBoundingClientRect();
-    return top >= boxOf('.lesson-head').bottom - 1 && bottom <= boxOf('.lesson-nav').top + 1;
+    const panel = boxOf('.lesson');
+    const [first, last] = [Math.max(panel.top, boxOf('.lesson-head').bottom), Math.min(panel.bottom, boxOf('.lesson-nav').top)];
+    return top >= first - 1 && bottom <= last + 1;
   })`);
 
 describePage('the viewer', (stage) => {
@@ -110,7 +112,8 @@ describePage('the viewer', (stage) => {
     await expect.poll(() => page.locator('.search-count').textContent()).toMatch(/^[\d,]+$/);
     expect((await page.locator('.search-input').boundingBox())?.width).toBeGreaterThan(200);
     await page.locator('.search-input').fill('node:n9');
-    await page.locator('.search-count.is-error', { hasText: 'got "n9"' }).waitFor();
+    // Hovering fails if anything covers the message.
+    await page.locator('.search-count.is-error', { hasText: 'got "n9"' }).hover();
     await page.close();
   });
 
@@ -124,6 +127,7 @@ describePage('the viewer', (stage) => {
       await drawn(page);
       if ((await page.locator('.lesson-terms').count()) > 0)
         expect.soft(await isInPanel(page, '.lesson-terms'), `the terms of step ${step}`).toBe(true);
+      expect.soft(await isInPanel(page, '.choice:last-child'), `the choices of step ${step}`).toBe(true);
       await page
         .locator('.choice')
         .nth(step % 3)

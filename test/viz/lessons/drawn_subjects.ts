@@ -85,7 +85,11 @@ export const drawnSubjects: Readonly<Record<string, readonly (readonly RegExp[])
     [/up to \d+/],
     [/whole log/],
   ],
-  membership: [[/learner n4/, /quorum 2 of 3/], [/quorum 3 of 4/], [/quorum 2 of 3/]],
+  membership: [
+    [/learner n4/, /quorum 2 of 3/],
+    [/quorum 3 of 4/, /promote n4/],
+    [times(3, 'quorum 2 of 3'), /^(?!(?:.*quorum){4})/],
+  ],
   'read-index': [
     [/stale/],
     [/get x\|x = c/],
