@@ -104,6 +104,13 @@ export function majorityStrategy(run: RunParts, options: NemesisOptions): Backgr
     *run() {
       const { generic } = targetsOf(nemesis, options);
       const targeted = candidates.filter(({ members }) => members.every((each) => generic.includes(each)));
+      for (const group of candidates.filter((each) => isDeclared(run, each) && !targeted.includes(each)))
+        run.world.warn(
+          msg('majority/exempt', 'The failover of `{group}` was not checked, because a member is `exempt`.', {
+            group: group.name,
+          }),
+          { kind: 'unchecked' },
+        );
       const findGroups = (): ServiceGroup[] =>
         targeted.filter((group) => isDeclared(run, group) || impliesFailover(run, group));
       yield* nemesis.sleep(quietStartMs);

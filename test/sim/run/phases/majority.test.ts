@@ -194,7 +194,8 @@ describe('the default nemesis', () => {
 
   it('leaves a group alone that has an exempt member', { tags: 'slow' }, () => {
     const more = { nemesis: { ...nemesis, exempt: ['store-3'] }, failover: { store: true } };
-    expect(idsOf(runAll({ quorum: 3 }, more))).toEqual([]);
+    const infos = runAll({ quorum: 3 }, more);
+    expect([idsOf(infos), notesOf(infos)]).toEqual([[], ['majority/exempt']]);
   });
 
   it('records the check, so that a replay has it under any seed', { tags: 'slow' }, () => {
