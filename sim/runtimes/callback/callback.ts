@@ -18,6 +18,7 @@ import {
   UsageError,
   wholeNumber,
 } from '../../base/input.ts';
+import { msg } from '../../base/message.ts';
 import { nearName } from '../../base/near_name.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
 import { type Process, type ProcessHost, refused, type Runtime } from '../../run/machines/process.ts';
@@ -156,6 +157,11 @@ export interface CallbackOptions {
 /** A group of machines that run one program. */
 export type CallbackService<Running extends Program = Program> = Service<readonly NodeState<Running>[]>;
 
+const unsealed = msg(
+  'callback/unsealed',
+  "A program with `sharesVariables` runs the test's own modules. It was not checked that it reads none of your shell's variables through them.",
+);
+
 const aFunction = typeBy((value) => typeof value === 'function', 'a function');
 
 const optionsSchema = z
@@ -213,6 +219,7 @@ export function callback<Running extends Program>(
         (currentLoop() as EventLoop).whyUncompiled = isDeclared
           ? 'it has `sharesVariables`'
           : sharing?.problem;
+        if (isDeclared) world.warn(unsealed, { kind: 'unchecked' });
         const isRestart = booted.has(machine.number);
         booted.add(machine.number);
         if (isRestart && !isDeclared && sharing && !withoutGuard(() => sharing.isSelfContained(program)))

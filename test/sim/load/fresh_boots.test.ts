@@ -244,6 +244,12 @@ describe('a program that was passed as it is', () => {
     expect(undecidedIn(() => ({ own: new Map(), onMessage() {} }), true)).toEqual([]);
     expect(undecidedIn(counting, true, { sharesVariables: true })).toEqual([]);
   });
+
+  it('may read the shell if it shares its variables, which the verdict lists', { tags: 'slow' }, () => {
+    const machines = { a: callback(counting, { count: 1, sharesVariables: true }) };
+    const { warnings } = run({ machines, durationMs: 100, nemesis: { faults: [] } });
+    expect(warnings).toMatchObject([{ messageId: 'callback/unsealed', kind: 'unchecked' }]);
+  });
 });
 
 it('rejects code that reads what a program has changed in its own copy', { tags: 'slow' }, () => {

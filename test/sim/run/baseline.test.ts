@@ -51,7 +51,9 @@ describe('the baseline', () => {
     expect(result).toMatchObject({
       faultSchedule: [],
       violations: [{ atNs: expect.closeTo(5e8, -8) as number }],
-      warnings: [{ messageId: 'baseline/replaces' }],
+      warnings: expect.arrayContaining([
+        expect.objectContaining({ messageId: 'baseline/replaces' }),
+      ]) as unknown,
     });
     expect(replay(result)).toMatchObject({ differences: [], passed: false });
   });
@@ -59,7 +61,10 @@ describe('the baseline', () => {
   it("ignores the user's properties, which may need a fault", () => {
     const { scenario } = counted();
     const check: Scenario['check'] = ({ summary }) => summary.crashes === 1;
-    expect(run({ ...scenario, check }, { seed: 7 })).toMatchObject({ passed: true, warnings: [] });
+    expect(run({ ...scenario, check }, { seed: 7 })).toMatchObject({
+      passed: true,
+      warnings: [{ messageId: 'callback/unsealed' }],
+    });
   });
 
   it("runs before a replay, whose closure's state it would otherwise reset", () => {
