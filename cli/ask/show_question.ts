@@ -16,6 +16,7 @@ import { readRun, type SavedRun } from '../shared/saved_run.ts';
 import { withProgress } from '../shared/step_progress.ts';
 import { answerHere } from './answer.ts';
 import { answerLines, type ShownAnswer } from './answer_text.ts';
+import { causeLines, findCause } from './cause.ts';
 import { checkMoments, earliestShownAs } from './moments.ts';
 
 /** The values of `questionOptions`. */
@@ -39,6 +40,7 @@ export const questionForms = {
   file: { usage: 'file MACHINE:PATH', flags: ['at', 'durable', ...replayFlags] },
   query: { usage: "query SERVICE 'QUERY'", flags: ['at', 'machine', ...replayFlags] },
   value: { usage: "value FILE:LINE ['EXPRESSION']", flags: [...periodFlags, 'limit', ...replayFlags] },
+  cause: { usage: 'cause', flags: replayFlags },
   goroutines: { usage: 'goroutines', flags: ['at', 'machine', ...replayFlags] },
 };
 
@@ -72,6 +74,7 @@ export function showQuestion(
   words: readonly string[],
   flags: QuestionFlags,
 ): void {
+  if (name === 'cause' && words.length === 0) return showCause(readRun(run), flags);
   const parsed = parseQuestion(name, words, flags);
   if (parsed === undefined)
     throw new UsageError(`expected ${questionForms[name].usage}, got "${[name, ...words].join(' ')}".`);
@@ -92,6 +95,13 @@ export function showQuestion(
   for (const remark of remarksOn(answer, words[0] ?? '', flags)) printError(`${remark}\n`);
 }
 
+function showCause(saved: SavedRun, flags: QuestionFlags): void {
+  const explanation = withProgress('show', 'experiments', () => findCause(saved, flags));
+  const { experiments = {}, unanswered = {} } = explanation;
+  if (flags.json) printJson({ kind: 'cause', experiments, unanswered });
+  else print(causeLines(explanation).join('\n'));
+}
+
 /** Returns undefined if the words do not have the question's form. */
 function parseQuestion(
   kind: QuestionName,
@@ -107,6 +117,8 @@ function parseQuestion(
     case 'logs':
     case 'calls':
       return words.length === 0 ? { kind, ...period } : undefined;
+    case 'cause':
+      return undefined;
     case 'goroutines':
       return words.length === 0 ? { kind, machine, at } : undefined;
     case 'query':

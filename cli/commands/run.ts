@@ -145,7 +145,7 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
   else {
     // The programs' output would bury the verdict, so only the command for it is printed.
     const hasOutput = !file.info.verdict.passed || programOutputOf(file).length > 0;
-    if (written !== null && hasFailed && file.info.testStalls !== undefined)
+    if (written !== null && hasFailed && mayShrink(file.info))
       print(formatRow('shrink', `npx detcd shrink ${shellQuote(dirname(written.trace))}`));
     if (written !== null && options.source !== undefined && hasOutput && !isGoTest)
       print(formatRow('debug', showCommand(dirname(written.trace))));
@@ -154,6 +154,11 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
     addExperiments(reported, flags);
   }
   return runExitCode(file.info.verdict);
+}
+
+/** Whether a failing run has stalls, an input or several faults, of which it may need only a part. */
+function mayShrink({ testStalls, input, explanation }: RunFile['info']): boolean {
+  return (testStalls ?? input) !== undefined || (explanation?.faults.length ?? 0) > 1;
 }
 
 /** Adds what only replays show: nondeterminism, leaks, source lines, and the explanation of a failure. */

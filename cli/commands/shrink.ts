@@ -143,7 +143,7 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
     const { violation, withoutFaults } = shrunk;
     const shown = redactorOf(request.scenario, shrunk.file)({ violation, withoutFaults });
     return finish({ ...shrunk, ...shown, file }, flags, named, {
-      reported: { request, failing: shrunk.file, file, written: save(file) },
+      reported: { request, failing: shrunk.file, file, written: save(file), earlier: shrunk.replays },
       wallMs: elapsedMs,
       scenario: request.scenario,
     });

@@ -21,6 +21,7 @@ import {
 } from '../../sim/trace/queries/replay_requests.ts';
 import { type RunInfo, verdictNameOf } from '../../sim/trace/run_info.ts';
 import { answerHere } from '../ask/answer.ts';
+import { findCause } from '../ask/cause.ts';
 import { forked, withoutEffect } from '../replay/fork.ts';
 import type { TraceFlags } from '../shared/flags.ts';
 import { loader, loadRecording, prepareRuns } from '../shared/run_selection.ts';
@@ -74,6 +75,7 @@ async function outcomeOf(job: ReplayJob | RepeatJob): Promise<ReplayOutcome> {
 function replay({ path, flags, scratch, request }: ReplayJob): unknown {
   const saved = readRun(path);
   if (request.kind === 'ask') return answerHere(saved, request.question, flags);
+  if (request.kind === 'cause') return (findCause(saved, flags), null);
   const { info } = saved.file;
   const { request: run } = loadRecording(saved, flags);
   if (request.kind === 'sources') return readSources(run, info);

@@ -46,7 +46,7 @@ const digest = z.string();
 const requestSchema = z.discriminatedUnion('kind', [
   z.strictObject({ digest, kind: z.literal('ask'), question }),
   z.strictObject({ digest, kind: z.literal('rerun'), faultSchedule, fork: forkSchema.optional() }),
-  z.strictObject({ digest, kind: z.enum(['sources', 'explain']) }),
+  z.strictObject({ digest, kind: z.enum(['sources', 'explain', 'cause']) }),
   z.strictObject({ digest, kind: z.literal('open'), subject: count, run: count }),
 ]);
 

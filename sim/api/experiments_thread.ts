@@ -14,7 +14,9 @@ import { withUpstream } from '../services/etcd/upstream/service.ts';
 import { decodeRunFile } from '../trace/codec.ts';
 import { withFigures } from '../trace/summary/run_figures.ts';
 
-const { scenario, base, bytes, shrunk, tried } = deserialize(workerData as Uint8Array) as ExperimentTask;
+const { scenario, base, bytes, shrunk, workMax, tried } = deserialize(
+  workerData as Uint8Array,
+) as ExperimentTask;
 const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
 
 /** The write is complete before the next replay, which may kill the process. */
@@ -33,6 +35,8 @@ function experiment(): void {
     earlier,
     readSource: readProjectFile,
     hasExperiments: true,
+    workMax,
+    mayForce: null,
     onReplay: () => startStep('replay'),
     ...(tried && {
       mayForce(branch) {

@@ -115,8 +115,10 @@ export type { RedisCommandOptions } from '../services/redis/queries.ts';
 export type {
   CitedStep,
   DecidingCondition,
+  ExperimentName,
   Experiments,
   FaultWindow,
+  MissingResult,
   NeededLoss,
   NeededLosses,
 } from '../trace/experiments.ts';

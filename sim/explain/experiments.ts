@@ -7,10 +7,18 @@
  *     deciding_condition.ts   which condition in a program decides the failure
  */
 import { isSetting, type ScheduledFault } from '../faults/schedule.ts';
-import { noLivelock } from '../run/normal/traffic.ts';
-import type { Branch } from '../run/world/conditions.ts';
-import type { DecidingCondition, NeededLoss, NeededLosses } from '../trace/experiments.ts';
+import type { RunRequest } from '../run/run.ts';
+import { originOf } from '../run/scenario/origin.ts';
+import { type Branch, worldsWithConditions } from '../run/world/conditions.ts';
+import type {
+  DecidingCondition,
+  ExperimentName,
+  MissingResult,
+  NeededLoss,
+  NeededLosses,
+} from '../trace/experiments.ts';
 import type { Explanation } from '../trace/explanation.ts';
+import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { citeFileEvent } from './cited_steps.ts';
 import { findCondition, profileOf } from './deciding_condition.ts';
 import type { ExperimentResults, Failure } from './failure.ts';
@@ -23,47 +31,81 @@ export interface ExperimentOptions {
   /** Whether to narrow the cause by experiments, unless `replays` is 0 (default false). */
   readonly hasExperiments?: boolean;
   /**
-   * Called before a condition is first forced, and returns false to skip it (default: none is forced). A
-   * forced condition can kill the process that runs it.
+   * Called before a condition is first forced, and returns false to skip it (default: that experiment is
+   * deferred). A forced condition can kill the process that runs it, so it is null if none may ever be.
    */
-  readonly mayForce?: (branch: Branch) => boolean;
+  readonly mayForce?: ((branch: Branch) => boolean) | null;
+  /** The most work of all trials together (default: each experiment has only its own budget). */
+  readonly workMax?: number;
 }
 
-/** Whether an experiment may apply to a failure that has been explained without them. */
-export function hasExperiments(explanation: Explanation | undefined): boolean {
-  if (explanation === undefined) return false;
-  const { faults, withoutFaults, violation } = explanation;
-  return faults.length > 0 && withoutFaults !== 'fails' && violation.id !== noLivelock.id;
+/** If no single fault is decisive, they all count as one, which has no window. */
+function decisiveFaultOf({ passing, withoutFaults, faultGroups }: Failure): FaultGroup | undefined {
+  return passing?.faultGroup ?? (withoutFaults === 'passes' ? faultGroups[0] : undefined);
 }
 
-/** Runs the experiments that apply to a failure, whose violation is complete at `endNs`. */
+/** Returns the experiments that can have a result for a failure, whose violation is complete at `endNs`. */
+export function applicableExperiments(
+  { scenario }: RunRequest,
+  failure: Failure,
+  endNs: number,
+): ExperimentName[] {
+  const { run, passing, withoutFaults, faultGroups } = failure;
+  if (withoutFaults === 'fails' || faultGroups.length === 0) return [];
+  const hasConditions =
+    originOf(scenario)?.probeMachines !== undefined || worldsWithConditions.has(run.capture.world);
+  const applies: Record<ExperimentName, boolean> = {
+    losses: lossesUpTo(run.capture, endNs).length > 0,
+    window: passing !== undefined && isInstantaneous(passing.faultGroup),
+    condition: hasConditions && decisiveFaultOf(failure) !== undefined,
+  };
+  return (Object.keys(applies) as ExperimentName[]).filter((name) => applies[name]);
+}
+
+/** Returns why each of these experiments has no result, if it has none. Without `trials`, none has run. */
+export function unansweredOf(
+  names: readonly ExperimentName[],
+  { experiments = {} }: Failure,
+  trials: Trials | undefined,
+  { mayForce }: ExperimentOptions,
+): Pick<Explanation, 'unanswered'> {
+  const reasonOf = (name: ExperimentName): MissingResult => {
+    if (trials === undefined) return 'deferred';
+    if (name === 'condition' && !mayForce) return mayForce === null ? 'notForced' : 'deferred';
+    return trials.unfinished.get(name) ?? 'inconclusive';
+  };
+  const missing = names.filter((name) => experiments[name] === undefined);
+  return missing.length === 0
+    ? {}
+    : { unanswered: Object.fromEntries(missing.map((name) => [name, reasonOf(name)])) };
+}
+
+/** Runs the experiments with these names on a failure, whose violation is complete at `endNs`. */
 export function runExperiments(
+  names: readonly ExperimentName[],
   trials: Trials,
   failure: Failure,
   schedule: readonly ScheduledFault[],
   endNs: number,
   mayForce: ExperimentOptions['mayForce'],
 ): ExperimentResults {
-  const { run, passing, withoutFaults, faultGroups } = failure;
-  if (withoutFaults === 'fails') return {};
+  const { run, passing } = failure;
   const lost = lossesUpTo(run.capture, endNs);
-  const neededLosses =
-    lost.length === 0 ? undefined : trials.within('narrowingLosses', () => findNeededLosses(trials, lost));
+  const neededLosses = names.includes('losses')
+    ? trials.within('losses', () => findNeededLosses(trials, lost))
+    : undefined;
   const losses = neededLosses && describeLosses(failure, lost.length, neededLosses);
 
-  // If no single fault is decisive, they all count as one, which has no window.
-  const fault = passing?.faultGroup ?? (withoutFaults === 'passes' ? faultGroups[0] : undefined);
+  const fault = decisiveFaultOf(failure);
   if (fault === undefined) return { neededLosses, losses };
   const profile =
-    mayForce && trials.mayHaveConditions
-      ? trials.within('forcing', () => profileOf(trials, fault.atNs))
+    mayForce && names.includes('condition')
+      ? trials.within('condition', () => profileOf(trials, fault.atNs))
       : undefined;
   const search = { fault, schedule, probeFromNs: profile && fault.atNs };
   const edges =
-    passing !== undefined && isInstantaneous(fault)
-      ? trials.within('movingFault', () =>
-          findWindow(trials, { ...search, passingSchedule: passing.schedule }),
-        )
+    passing !== undefined && names.includes('window')
+      ? trials.within('window', () => findWindow(trials, { ...search, passingSchedule: passing.schedule }))
       : undefined;
 
   const decide = (): DecidingCondition | undefined => {
@@ -74,13 +116,11 @@ export function runExperiments(
     const decisive = passing
       ? [...fault.entries, ...fault.repairs]
       : schedule.filter((each) => !isSetting(each));
-    return (
-      dated &&
-      mayForce &&
-      findCondition(trials, { schedule, decisive, profile: dated, fromNs, endNs, mayForce })
-    );
+    return dated && mayForce
+      ? findCondition(trials, { schedule, decisive, profile: dated, fromNs, endNs, mayForce })
+      : undefined;
   };
-  const condition = profile && trials.within('forcing', decide);
+  const condition = profile && trials.within('condition', decide);
   return { neededLosses, losses, window: edges && describeWindow(edges, fault.event), condition };
 }
 

@@ -47,7 +47,12 @@ import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { lacksProgress, selectLiveness } from './liveness.ts';
 import { selectSafety, type Selection } from './select.ts';
-import { type ExperimentOptions, runExperiments } from './experiments.ts';
+import {
+  type ExperimentOptions,
+  applicableExperiments,
+  runExperiments,
+  unansweredOf,
+} from './experiments.ts';
 import type { Difference, Failure, Passing } from './failure.ts';
 import { serviceAccountsOf } from './service_accounts.ts';
 import { Trials } from './trials.ts';
@@ -105,14 +110,17 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const hasViolation = (outcome: Outcome): boolean => findViolation(outcome, violation) !== undefined;
   const mayBeShift = removed && !hasViolation(budget.placeboAt(request, removed.atNs, hasViolation));
   let tested: Failure = { ...analysis, passing, withoutFaults };
-  if (options.hasExperiments === true && limits.replays !== 0) {
-    const trials = new Trials(request, file, violation, () => budget.announceReplay());
-    const experiments = runExperiments(trials, tested, schedule, select(tested).endNs, options.mayForce);
+  let selection = select(tested);
+  const names = limits.replays === 0 ? [] : applicableExperiments(request, tested, selection.endNs);
+  let trials: Trials | undefined;
+  if (options.hasExperiments === true && names.length > 0) {
+    trials = new Trials(request, file, violation, () => budget.announceReplay(), options.workMax);
+    const experiments = runExperiments(names, trials, tested, schedule, selection.endNs, options.mayForce);
     tested = { ...tested, experiments };
     // A service follows the files whose loss is needed.
     if (tested.experiments?.losses !== undefined) tested = { ...tested, accounts: serviceAccountsOf(tested) };
+    selection = select(tested);
   }
-  const selection = select(tested);
   const failure = { ...tested, faultGroups: listedFaults(analysis.faultGroups, selection) };
   // A crash may have kept the failing run from reaching a wrapper's other callers.
   const code = codeReaderOf([...failure.run.all, ...(failure.passing?.run.all ?? [])], options.readSource);
@@ -129,6 +137,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     ...(withoutFaults && { withoutFaults }),
     ...(mayBeShift && { mayBeShift }),
     ...storedExperimentsOf(failure),
+    ...unansweredOf(names, failure, trials, options),
   };
   const detail = detailOf(failure.run, selection.endNs, code);
   return { ...file, info: { ...info, explanation, detail } };

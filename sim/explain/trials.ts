@@ -3,10 +3,11 @@ import { UsageError } from '../base/usage_error.ts';
 import type { Run, RunRequest } from '../run/run.ts';
 import { originOf, withOrigin } from '../run/scenario/origin.ts';
 import { type Branch, ConditionProbe, type ProbeResult } from '../run/world/conditions.ts';
-import { budgetFor, eventsOf, type Purpose } from '../search/budget.ts';
+import { budgetFor, eventsOf, fitsWork } from '../search/budget.ts';
 import { caseOf, type Outcome, type Replay, type RunCase, simulate } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { countRead, FingerprintUnion } from '../trace/fingerprint.ts';
+import type { ExperimentName, MissingResult } from '../trace/experiments.ts';
+import { FingerprintUnion } from '../trace/fingerprint.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { DeterminismError } from '../world/guard.ts';
 import { givePlacebo } from './placebo.ts';
@@ -42,10 +43,7 @@ class OutOfBudget extends Error {}
 const growthMax = 4;
 const eventsMaxFloor = 30_000;
 const draftRecoveryMs = 15_000;
-/** The most work of all trials together. An expensive run gets few, because the user is waiting. */
-const workMax = 5_000_000;
-/** The limit falls with each further file that a run loads, because large packages make its events slow. */
-const loadedFiles = { free: 100, perHalving: 25 };
+const purposes = { losses: 'narrowingLosses', window: 'movingFault', condition: 'forcing' } as const;
 
 /** The trials of one failure. */
 export class Trials {
@@ -53,6 +51,9 @@ export class Trials {
   readonly failing: RunFile;
   /** The probed trials in which nothing was forced. They show which branches go with the failure. */
   readonly samples: Trial[] = [];
+  /** The experiments that lacked budget: that of the caller, or their own. */
+  readonly unfinished = new Map<ExperimentName, MissingResult>();
+  private readonly workMax: number;
   private readonly request: RunRequest;
   private readonly violation: Violation;
   private readonly onReplay: () => void;
@@ -61,7 +62,15 @@ export class Trials {
   private workAllowed = 0;
   private workDone = 0;
 
-  constructor(request: RunRequest, failing: RunFile, violation: Violation, onReplay: () => void) {
+  /** `workMax` limits all trials together. */
+  constructor(
+    request: RunRequest,
+    failing: RunFile,
+    violation: Violation,
+    onReplay: () => void,
+    workMax = Infinity,
+  ) {
+    this.workMax = workMax;
     this.request = request;
     this.failing = failing;
     this.violation = violation;
@@ -69,24 +78,19 @@ export class Trials {
     this.tested.add(failing.info.fingerprint);
   }
 
-  /** Whether the run has programs besides the members of a service such as etcd, which cannot be probed. */
-  get mayHaveConditions(): boolean {
-    const hasCallbackPrograms = originOf(this.request.scenario)?.probeMachines !== undefined;
-    return hasCallbackPrograms || this.failing.info.lanes.some(({ kind }) => kind === 'machine');
-  }
-
-  /** Runs an experiment with the budget for its purpose. Returns undefined if that is not enough. */
-  within<Result>(purpose: Purpose, experiment: () => Result): Result | undefined {
-    const files = countRead(this.failing.info.fingerprint ?? {});
-    const limit = workMax / (1 + Math.max(0, files - loadedFiles.free) / loadedFiles.perHalving);
-    this.workAllowed = Math.min(limit, this.workDone + budgetFor(purpose, this.failing));
+  /** Runs a part of an experiment within its budget. Returns undefined if that is not enough. */
+  within<Result>(name: ExperimentName, experiment: () => Result): Result | undefined {
+    const ownLimit = this.workDone + budgetFor(purposes[name], this.failing);
+    this.workAllowed = Math.min(this.workMax, ownLimit);
     try {
+      if (!fitsWork(name, this.failing, this.workMax - this.workDone)) throw new OutOfBudget();
       return experiment();
     } catch (error) {
+      if (error instanceof OutOfBudget)
+        this.unfinished.set(name, this.workDone < ownLimit ? 'deferred' : 'outOfBudget');
       // A program that is not deterministic, or cannot be rewritten, must not hide its failure.
-      const isSilent = [OutOfBudget, UsageError, DeterminismError].some((type) => error instanceof type);
-      if (isSilent) return undefined;
-      throw error;
+      else if (!(error instanceof UsageError || error instanceof DeterminismError)) throw error;
+      return undefined;
     }
   }
 

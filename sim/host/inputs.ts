@@ -35,6 +35,8 @@ export interface HostInput {
   readonly subject: string;
   /** The result, or its hash. `missing` if the read failed. */
   readonly value: string;
+  /** For `names`: the endings of the only names that the reader uses (default: it uses all). */
+  readonly endings?: readonly string[];
 }
 
 /** The inputs of a run or of a cached result, in the order of their first use. */
@@ -159,6 +161,10 @@ export const hostFiles = {
     return { isDirectory: stats.isDirectory(), size: stats.isDirectory() ? 0 : stats.size };
   },
   names: tracked('names', namesIn, (names) => stringify(names)),
+  /** Records that a result depends on which of a directory's names have one of these endings. */
+  noteNames(this: void, path: string, endings: readonly string[]): void {
+    recording.log?.add({ ...currentInput('names', path), endings });
+  },
   /** Reads source code, in which Node accepts invalid UTF-8. For other files, use `readText`. */
   text: (path: string): string => lenientUtf8.decode(readAndHash(path)),
   realPath: tracked('link', (path) => real.realpathSync(path), String),
@@ -267,9 +273,16 @@ export function isUnchanged(input: HostInput): boolean {
   if (last?.isSettled === true && isSame(stampOf(last.watched), last.stamp)) return true;
   const watched = watchedFor(subject);
   const stamp = stampOf(watched);
-  if (currentInput(kind, subject).value !== value) return false;
+  if (usedPartOf(currentInput(kind, subject).value, input) !== usedPartOf(value, input)) return false;
   noteRead(input, watched, stamp);
   return true;
+}
+
+function usedPartOf(value: string, { endings }: HostInput): string {
+  if (endings === undefined || value === 'missing') return value;
+  return stringify(
+    (JSON.parse(value) as string[]).filter((name) => endings.some((end) => name.endsWith(end))),
+  );
 }
 
 /** Returns the first of these inputs that has changed by now. */

@@ -7,8 +7,10 @@
  * thread does, and is killed at its limits (sim/api/experiments_main.ts). If a condition kills it, another
  * process goes on with the next condition.
  *
- * If no other process can repeat the failure, no condition is forced. The other experiments only edit faults,
- * as the shrinker does, so they then run in this thread.
+ * The other experiments only edit faults, as the shrinker does. So they run in this thread if no condition is
+ * forced: the programs have none, it would cost too much, or no other process can repeat the failure.
+ *
+ * An experiment that does not fit the caller's budget stays deferred, until `detcd show RUN cause` runs it.
  */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -17,7 +19,6 @@ import { printable } from '../../core/base/bytes.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { printUnbuffered } from '../../core/host/printing.ts';
 import { messageOfError } from '../base/message.ts';
-import { hasExperiments } from '../explain/experiments.ts';
 import { explainRun } from '../explain/explain.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { readProjectFile } from '../host/project_paths.ts';
@@ -30,9 +31,12 @@ import type { ReportedFailure } from '../report/test_failure.ts';
 import type { RunRequest } from '../run/run.ts';
 import { originOf } from '../run/scenario/origin.ts';
 import type { Branch } from '../run/world/conditions.ts';
+import { experimentWorkFor, fitsWork, reportWorkOf, workInNewProcess } from '../search/budget.ts';
+import type { Replays } from '../search/replays.ts';
 import { encodeRunFile, type RunFile } from '../trace/codec.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import type { RunInfo } from '../trace/run_info.ts';
+import { deferredExperiments } from '../trace/summary/unanswered_text.ts';
 import { mebibyte } from '../world/host_memory.ts';
 
 /** The input of the experiments' process. */
@@ -42,6 +46,7 @@ export interface ExperimentTask {
   /** The encoded failing run. */
   readonly bytes: Uint8Array;
   readonly shrunk: Explanation['shrunk'];
+  readonly workMax: number;
   /** The conditions that earlier processes have tried in vain, or null if none is to be forced. */
   readonly tried: readonly Branch[] | null;
 }
@@ -61,27 +66,50 @@ export type ExperimentEvent =
 const deathsMax = 3;
 const memoryBytesMin = 1024 * mebibyte;
 
-/** Whether `withExperiments` has anything to try on an explained run. */
-export function wantsExperiments({ info }: RunFile): boolean {
-  return process.env['DETCD_EXPERIMENTS'] !== '0' && hasExperiments(info.explanation);
+/** The options of `withExperiments`. */
+export interface ExperimentLimits {
+  /** The most work of all trials (default: `experimentWorkFor`). One that needs more stays deferred. */
+  readonly workMax?: number;
+  /** The shrinker's runs of this failure, which this thread need not repeat (default: none). */
+  readonly earlier?: Replays | undefined;
+}
+
+/** Whether `withExperiments` has anything to try on an explained run, and may do so unasked. */
+export function wantsExperiments(file: RunFile, workMax = experimentWorkFor(file)): boolean {
+  if (process.env['DETCD_EXPERIMENTS'] === '0') return false;
+  return deferredExperiments(file.info.explanation).some((name) =>
+    fitsWork(name, file, name === 'condition' ? workInNewProcess(file, workMax) : workMax),
+  );
 }
 
 /**
- * Returns `explained` with the results of the experiments, or undefined if there are none. `failing` is the
+ * Returns `explained` with the results of the experiments, or undefined if none has run. `failing` is the
  * same run before its redaction. It never throws.
  */
 export function withExperiments(
   request: RunRequest,
   failing: RunFile,
   explained: RunFile,
+  limits: ExperimentLimits = {},
 ): RunFile | undefined {
   const { explanation: first } = explained.info;
-  if (first === undefined || !wantsExperiments(explained)) return undefined;
+  const { workMax = experimentWorkFor(failing), earlier } = limits;
+  if (first === undefined || (workMax < Infinity && !wantsExperiments(explained, workMax))) return undefined;
   try {
     const { shrunk } = first;
+    const workApart = workInNewProcess(failing, workMax);
+    const forces =
+      deferredExperiments(first).includes('condition') && fitsWork('condition', failing, workApart);
     const narrowed =
-      experimentApart(request, failing, shrunk) ??
-      explainRun(request, failing, { shrunk, readSource: readProjectFile, hasExperiments: true }).info;
+      (forces ? experimentApart(request, failing, { shrunk, workMax: workApart }) : undefined) ??
+      explainRun(request, failing, {
+        shrunk,
+        readSource: readProjectFile,
+        hasExperiments: true,
+        workMax,
+        ...(earlier && { earlier }),
+        ...(forces && { mayForce: null }),
+      }).info;
     const { explanation, detail } = redacted(request, {
       ...failing,
       info: { ...failing.info, ...narrowed },
@@ -99,28 +127,43 @@ export function withExperiments(
 
 /**
  * Like `withExperiments`, for a caller that can show its summary only at the end, as a test does. It prints
- * the verdict on stderr first, and rewrites the report afterwards.
+ * the verdict on stderr first, and rewrites the report afterwards. `workBefore` has preceded the notice of
+ * the failure, and what follows the notice may cost as much (default: no such limit).
  */
-export function reportExperiments(request: RunRequest, reported: ReportedFailure): ReportedFailure {
-  const { file, failing, sentence, written } = reported;
-  if (!wantsExperiments(file)) return reported;
+export function reportExperiments(
+  request: RunRequest,
+  reported: ReportedFailure,
+  workBefore = Infinity,
+): ReportedFailure {
+  const { file, failing, sentence, written, shrunk } = reported;
+  const workLeft = workBefore - (shrunk?.work ?? 0) - reportWorkOf(failing);
+  // No command could catch up on the experiments of a scenario that only its test runner can load.
+  const mayDefer = process.env['DETCD_EXPERIMENTS'] !== 'all' && referenceOf(request) !== undefined;
+  const workMax = Math.min(experimentWorkFor(failing), mayDefer ? workLeft : Infinity);
+  if (!wantsExperiments(file, workMax)) return reported;
   const title = printable(`${file.info.explanation?.test}, seed ${file.info.seed}: ${sentence}`);
   const report = formatRow('report', shortPath(written.report ?? written.trace));
   printUnbuffered(`${formatVerdict('failed', title, String)}\n${report}\n`);
-  const narrowed = withExperiments(request, failing, file);
+  const narrowed = withExperiments(request, failing, file, { workMax, earlier: shrunk?.replays });
   return (narrowed && ignoringErrors(() => reported.restate(narrowed))) ?? reported;
+}
+
+/** Returns how another process can load the scenario, if it can. */
+function referenceOf({ scenario }: RunRequest): ScenarioReference | undefined {
+  const origin = originOf(scenario) as Partial<LoadedScenario['origin']> | undefined;
+  return ignoringErrors(() => origin?.reference?.());
 }
 
 /** Runs the experiments in other processes. Returns undefined if those cannot repeat the failure. */
 function experimentApart(
-  { scenario, console: _console, onTestOutput: _onTestOutput, ...base }: RunRequest,
+  request: RunRequest,
   failing: RunFile,
-  shrunk: Explanation['shrunk'],
+  options: Pick<ExperimentTask, 'shrunk' | 'workMax'>,
 ): Narrowed | undefined {
-  const origin = originOf(scenario) as Partial<LoadedScenario['origin']> | undefined;
-  const reference = ignoringErrors(() => origin?.reference?.());
+  const { scenario: _scenario, console: _console, onTestOutput: _onTestOutput, ...base } = request;
+  const reference = referenceOf(request);
   if (reference === undefined) return undefined;
-  const task = { scenario: reference, base, bytes: encodeRunFile(failing), shrunk };
+  const task = { scenario: reference, base, bytes: encodeRunFile(failing), ...options };
   let tried: Branch[] | null = [];
   for (let deaths = 1; ; deaths++) {
     const events = runProcess({ ...task, tried });

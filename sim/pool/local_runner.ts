@@ -4,6 +4,7 @@
  * The scenario's closures cannot be copied, so state may leak through them from one run to the next. To
  * detect that, the first pass runs twice. To confirm a later failure, both its seed and that pass run again.
  */
+import { singleFaultOf } from '../base/seed.ts';
 import type { LoadedRequest, LoadedScenario } from '../load/loader.ts';
 import type { RunRequest } from '../run/run.ts';
 import { type Coverage, withCoverage } from '../runtimes/node/code_coverage/counts.ts';
@@ -43,7 +44,7 @@ export interface LocalRunnerOptions extends LocalHooks {
 /** A seed that did not pass. Its request has another seed if it is a neighbour of a stored failure. */
 export type FailedSeed = ExecutedRun & {
   readonly request: LoadedRequest;
-  /** The replays of a confirmed violation, of which one has recorded it for its explanation. */
+  /** The replays of a confirmed violation. One may have recorded it for its explanation. */
   readonly replays?: Replays;
 };
 
@@ -101,9 +102,12 @@ export class LocalRunner {
     this.options.onStep?.(`repeating seed ${request.seed}, to confirm that it fails`);
     const isExplained = verdict.violations.length > 0 && this.options.isSought?.(verdict) !== true;
     const replays = isExplained ? new Replays(request, file) : undefined;
+    // Source lines are expensive, and the shrinker replaces a run of the whole nemesis with a smaller one.
+    const isFinal = file.info.faultSchedule.length === 0 || singleFaultOf(request.seed) > 0;
     try {
       const divergence =
-        findDivergence(request, file, replays) ?? (this.first && findDivergence(...this.first));
+        findDivergence(request, file, isFinal ? replays : undefined) ??
+        (this.first && findDivergence(...this.first));
       return divergence === undefined
         ? { ...failure, ...(replays && { replays }) }
         : { ...divergedRun(failure, divergence), request };

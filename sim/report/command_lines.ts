@@ -1,5 +1,7 @@
 /** The shell commands that reproduce a run. */
 import { shellQuote } from '../../core/host/printing.ts';
+import { formatRow } from './format.ts';
+import { deferredExperiments } from '../trace/summary/unanswered_text.ts';
 import { type RunInfo } from '../trace/run_info.ts';
 import { parseGoAddress } from '../runtimes/go/address.ts';
 import { durationText } from '../base/format_values.ts';
@@ -80,4 +82,10 @@ export function replayCommand(
 /** Returns a first question about a saved run, with another as a comment. */
 export function showCommand(directory: string): string {
   return `npx detcd show ${shellQuote(directory)} logs  # or calls`;
+}
+
+/** Returns the row with the command that runs a saved run's deferred experiments, if it has any. */
+export function causeRows({ explanation }: RunInfo, run: string): string[] {
+  if (deferredExperiments(explanation).length === 0 || process.env['DETCD_EXPERIMENTS'] === '0') return [];
+  return [formatRow('cause', `npx detcd show ${shellQuote(run)} cause`)];
 }

@@ -177,7 +177,9 @@ function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean):
     ...(explanation === undefined ? [] : findingLines(explanation, findings)),
     ...detailLines(true),
     ...goroutineRows(all, verbose),
-    ...(input === undefined ? [] : wrappedRow('input', input)),
+    ...(input === undefined
+      ? []
+      : wrappedRow('input', verbose || explanation?.shrunk ? input : startOf(input))),
     ...(zones === '' ? [] : wrappedRow('zones', zones)),
     ...(bugs.length === 0 ? [] : wrappedRow('injected', bugs.join(', '))),
     ...(others.length === 0
@@ -190,6 +192,14 @@ function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean):
           ),
         )),
   ];
+}
+
+/** An input that has not been shrunk can fill the screen. */
+const inputLengthMax = 160;
+
+function startOf(input: string): string {
+  if (input.length <= inputLengthMax) return input;
+  return `${input.slice(0, inputLengthMax).toWellFormed()}\u2026 (--verbose prints it all)`;
 }
 
 /** The bar keeps a program's own text, such as a diff, from passing for lines of detcd's. */

@@ -7,7 +7,7 @@ import type { RunRequest } from '../run/run.ts';
 import { Replays } from '../search/replays.ts';
 import { shrink, ShrinkError, type ShrinkOptions, type ShrinkResult } from '../search/shrink/shrink.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { showCommand } from './command_lines.ts';
+import { causeRows, showCommand } from './command_lines.ts';
 import { explained, explainedShrunk, redacted } from './explained_run.ts';
 import { saveAtOnce } from './failure_notice.ts';
 import { formatRow, wrappedRow } from './format.ts';
@@ -55,7 +55,12 @@ export function reportFailure(request: RunRequest, run: RunFile, options: Failur
     const summary = formatSummary({ ...file.info, ...(obstacles && { obstacles }) }, false, file.trace);
     const written = writeRunFiles(directory, file);
     const debug = formatRow('debug', showCommand(shortPath(directory)));
-    const footer = [...rows, debug, ...formatFooter(reproduce, written)];
+    const footer = [
+      ...rows,
+      ...causeRows(file.info, shortPath(directory)),
+      debug,
+      ...formatFooter(reproduce, written),
+    ];
     return { ...result, ...summary, file, failing: result.shrunk?.file ?? run, written, footer, restate };
   };
   return restate(result.file);

@@ -84,6 +84,46 @@ export function budgetFor(purpose: Purpose, failing: RunFile): number {
   return Math.max(unitsFor[purpose] * unitMin, runsBeforeNotice * unit);
 }
 
+/** The fewest trials with which an experiment usually has a result. With less budget, it does not start. */
+const trialsMin = { losses: 6, window: 12, condition: 12 };
+/** The start of a test runner, and that of the process in which conditions are forced, by `testCosts`. */
+const startWork = { test: 60_000, process: 25_000 };
+/** The most work of all trials together, unless the user has asked for them. */
+const trialsWorkMax = 5_000_000;
+/** That limit falls with each further file that a run loads, because large packages make its events slow. */
+const loadedFiles = { free: 100, perHalving: 25 };
+
+/** Whether an experiment can be expected to end within this much work. */
+export function fitsWork(experiment: keyof typeof trialsMin, failing: RunFile, work: number): boolean {
+  return trialsMin[experiment] * workOf(failing) <= work;
+}
+
+/** Returns what is left of `work` in a new process, which first records the failing run and its control. */
+export function workInNewProcess(failing: RunFile, work: number): number {
+  return work - fromTestCosts(startWork.process, failing) - runsBeforeNotice * workOf(failing);
+}
+
+/** Estimates the work of recording, explaining and storing a shrunk run. */
+export function reportWorkOf(failing: RunFile): number {
+  return unitsFor.explaining * workOf(failing);
+}
+
+/** Returns the most work for the experiments that follow a failure unasked. */
+export function experimentWorkFor({ info }: RunFile): number {
+  const files = countRead(info.fingerprint ?? {});
+  return trialsWorkMax / (1 + Math.max(0, files - loadedFiles.free) / loadedFiles.perHalving);
+}
+
+/** Estimates the work before a test's notice. `searched` is the work of its seeds, by `testCosts`. */
+export function workBeforeNotice(failing: RunFile, searched: number): number {
+  return fromTestCosts(startWork.test + searched, failing) + (runsBeforeNotice - 1) * workOf(failing);
+}
+
+/** Converts work by `testCosts`, which is closer to CPU time, to the same number of runs by `workOf`. */
+function fromTestCosts(work: number, run: RunFile): number {
+  return (work * workOf(run)) / workOf(run, testCosts);
+}
+
 /**
  * Returns the work after which a search that stops early gives up, counted from its last gain. Candidates get
  * cheaper as a run shrinks, so a run that shrinks well is simplified to the end.

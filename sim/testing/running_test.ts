@@ -12,6 +12,7 @@ import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
 import { fullySimulated } from '../run/machines/process.ts';
 import { replacementOf } from '../run/run.ts';
+import { workBeforeNotice } from '../search/budget.ts';
 import type { ShrinkOptions } from '../search/shrink/shrink.ts';
 import { countRuns, onlyShard, resultOf, type SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
@@ -415,7 +416,8 @@ class RunningTest {
     }
     if (reportIn(directory) !== undefined) this.restateFailure(file, shrunk?.file ?? file, directory);
     this.progress.update(`experiments on seed ${seed}`);
-    const reported = reportExperiments(request, first);
+    const searched = this.decided.reduce((sum, { work = 0 }) => sum + work, 0);
+    const reported = reportExperiments(request, first, workBeforeNotice(file, searched));
     // The entry is long, and few failures get one. It comes last, because a fix is the better choice.
     const entry =
       seedOfEnvironment() === undefined ? [] : suggestKnownFailure(redactedInfo(scenario, file).verdict);

@@ -16,6 +16,19 @@ export interface Experiments {
   readonly condition?: DecidingCondition;
 }
 
+/** The name of an experiment. */
+export type ExperimentName = keyof Experiments;
+
+/**
+ * The reason why an experiment that applies has no result:
+ *
+ * - `deferred`: it did not fit the budget of the test or the command. `detcd show RUN cause` runs it.
+ * - `outOfBudget`: it has used up its own budget.
+ * - `inconclusive`: no answer passed its controls.
+ * - `notForced`: no other process could repeat the failure, or forced conditions killed several.
+ */
+export type MissingResult = 'deferred' | 'outOfBudget' | 'inconclusive' | 'notForced';
+
 /** A step that an experiment's result refers to. It need not be among the explanation's steps. */
 export interface CitedStep {
   /** When it happened. */

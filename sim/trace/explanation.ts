@@ -13,7 +13,7 @@
  */
 import type { LaneId } from '../base/lane.ts';
 import type { StructuredMessage } from '../base/message.ts';
-import type { Experiments } from './experiments.ts';
+import type { ExperimentName, Experiments, MissingResult } from './experiments.ts';
 import type { Figure } from './figure.ts';
 import type { SourceLine, Violation } from './violation.ts';
 
@@ -55,6 +55,8 @@ export interface Explanation {
   readonly mayBeShift?: true;
   /** The results of the experiments that narrow the cause. Absent if none has a result. */
   readonly experiments?: Experiments;
+  /** The experiments that apply and have no result, each with the reason. Absent if there are none. */
+  readonly unanswered?: { readonly [Name in ExperimentName]?: MissingResult };
 }
 
 /** A fault of the failing run. */

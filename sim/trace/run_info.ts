@@ -92,8 +92,8 @@ export interface RunInfo {
    */
   readonly strategies?: readonly string[];
   /**
-   * The foreground strategy of each entry of `faultSchedule`, up to the last that has one. In a shrunk run, it
-   * is the strategy that last injected the same fault. Absent for a replay, and if there are none.
+   * The foreground strategy of each entry of `faultSchedule`, up to the last that has one. In a shrunk run,
+   * it is the strategy that last injected the same fault. Absent for a replay, and if there are none.
    */
   readonly faultStrategies?: readonly (string | null)[];
   /**

@@ -220,6 +220,7 @@ const neededLoss = z.object({
   wasLie: z.literal(true).optional(),
   wasSyncing: z.literal(true).optional(),
 });
+const missingResult = z.enum(['deferred', 'outOfBudget', 'inconclusive', 'notForced']).optional();
 const experiments = z.object({
   window: z.object({ fault: count, opens: citedStep, closes: citedStep }).optional(),
   losses: z.object({ lostCount: count, needed: arrayOf(neededLoss) }).optional(),
@@ -259,6 +260,7 @@ const explanation = z.object({
   withoutFaults: z.enum(['passes', 'fails']).optional(),
   mayBeShift: z.literal(true).optional(),
   experiments: experiments.optional(),
+  unanswered: z.object({ window: missingResult, losses: missingResult, condition: missingResult }).optional(),
 });
 
 const detail = z.object({

@@ -63,6 +63,9 @@ interface Transit {
 /** The first bytes of a segment arrive at most this long before its last, so a slow link stays slow. */
 const spreadNsMax = 10 * nsPerMs;
 
+/** Higher slots are never reused, which keeps a connect cheap while thousands of connections are open. */
+const reusedSlotsMax = 64;
+
 const isOpen = ({ isEstablished, path }: TcpSocket): boolean => isEstablished && path.fault !== 'closed';
 
 /** The ports and connections of all machines in one simulation. */
@@ -95,6 +98,7 @@ export class TcpNetwork {
   private readonly readStreams = new Map<number, RandomStream>();
   /** By client machine and server address: the ends of the last connection in each slot. */
   private readonly slots = new Map<string, TcpSocket[][]>();
+  private extraSlots = 0;
   private connectionCount = 0;
 
   constructor(host: TcpHost) {
@@ -112,13 +116,14 @@ export class TcpNetwork {
 
   /**
    * Numbers a new connection among the open ones from its machine to the same port. It gets the lowest free
-   * number, as a file descriptor does. So it keeps its number when others end, and usually when it reconnects.
+   * number, like a file descriptor. So it keeps its number when others end, and usually when it reconnects.
    */
   takeSlot(client: TcpSocket, server: TcpSocket): number {
     const { local, remote } = client;
     if (local.machine === remote.machine) return 0;
     const slots = this.slots.getOrInsertComputed(`${local.machine}>${portKeyOf(remote)}`, () => []);
     const free = slots.findIndex((ends) => !ends.some((end) => this.live.has(end) && isOpen(end)));
+    if (free < 0 && slots.length === reusedSlotsMax) return reusedSlotsMax + this.extraSlots++;
     const slot = free < 0 ? slots.length : free;
     slots[slot] = [client, server];
     return slot;

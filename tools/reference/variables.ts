@@ -17,7 +17,7 @@ export const variables = {
     DETCD_INSPECT:
       'A port, such as `9229`, on which the Node programs of one run wait for a debugger. In a test, choose the run with `DETCD_SEED`.',
     DETCD_EXPERIMENTS:
-      '`0` skips the experiments that narrow the cause of a failure, which saves their replays. Use it for tests that are meant to fail.',
+      '`0` skips the experiments that narrow the cause of a failure, which saves their replays. Use it for tests that are meant to fail. `all` makes a test run them as `detcd run` does, even if that takes longer than finding the failure.',
     DETCD_REPEAT:
       '`0` keeps `run()` from repeating the first pass of each scenario, which checks that it is deterministic. Use it to measure, or if a script collects data in outer variables.',
     DETCD_REDACT:

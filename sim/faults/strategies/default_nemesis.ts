@@ -211,7 +211,7 @@ function mayDelayClients({ faults = faultFamilies, machines, exempt }: NemesisOp
   return hasDelays && machines === undefined && exempt === undefined;
 }
 
-/** Returns the faults that the options allow, each with its targets. `only` narrows their families further. */
+/** Returns the faults that the options allow, each with its targets. `only` narrows their families. */
 export function allowedFaults(
   nemesis: Nemesis,
   options: NemesisOptions,

@@ -131,6 +131,8 @@ const buildFlags = ['-trimpath', '-buildvcs=false'];
  * gains little, so with the default, optimizing etcd takes more CPU time than a run does.
  */
 const tieringBudget = 200_000_000;
+/** The names in a package's directory that can change its build. */
+const buildFileEndings = ['.go', '.s', '.h', '.syso', 'go.mod', 'go.work', 'vendor'];
 const errorLinesMax = 20;
 const builds = new HostCache<GoBuild>();
 /** The programs that this thread has been asked to build. */
@@ -481,9 +483,11 @@ function contentsOf(each: GoPackage, { moduleCache }: Toolchain): unknown {
   const { ImportPath, Dir, Standard, Module, GoFiles = [], SFiles = [], EmbedFiles = [] } = each;
   if (Standard === true || Dir === undefined) return ImportPath;
   if (isInside(moduleCache, Dir)) return relative(moduleCache, Dir).replaceAll('\\', '/');
-  // A new file joins the package, or may match a pattern of `go:embed`.
-  for (const folder of new Set(['.', ...EmbedFiles.flatMap(foldersAbove)]))
-    hostFiles.names(join(Dir, folder));
+  // A new source joins the package. Other files, such as detcd's reports, can only match a `go:embed`.
+  if (EmbedFiles.length === 0) hostFiles.noteNames(Dir, buildFileEndings);
+  else
+    for (const folder of new Set(['.', ...EmbedFiles.flatMap(foldersAbove)]))
+      hostFiles.names(join(Dir, folder));
   // The checksums do not change the module, but they decide whether it builds.
   const checksums = join(Module?.Dir ?? Dir, 'go.sum');
   if (hostFiles.entry(checksums) !== null) hostFiles.bytes(checksums);

@@ -64,7 +64,17 @@ const usualFunctionsMax = 65_536;
 /** The frames that have been read, by function number and block. */
 type Frames = (Frame[] | undefined)[];
 
-const framesByBuild = new WeakMap<GoBuild, Frames>();
+/** The rows of `Frames` are sparse, so V8 makes them hash tables. A direct-mapped cache precedes them. */
+const recentBits = 14;
+
+/** The frames of one build, which all its processes share. */
+class FrameCache {
+  readonly all: Frames = Array.from({ length: usualFunctionsMax });
+  readonly recentPcs = new Float64Array(2 ** recentBits).fill(NaN);
+  readonly recent = Array.from<Frame>({ length: 2 ** recentBits });
+}
+
+const framesByBuild = new WeakMap<GoBuild, FrameCache>();
 
 /** A context's `Err` is an atomic load, on which a loop may spin. */
 const isAtomic = (name: string): boolean =>
@@ -95,7 +105,7 @@ export class Symbols {
   /** The address of `simShared`. The linker puts the globals that hold pointers shortly before it. */
   sharedAt = 0;
   private readonly memory: Memory;
-  private readonly frames: Frames;
+  private readonly frames: FrameCache;
   private header = 0;
   private data = 0;
   private text = 0;
@@ -103,8 +113,7 @@ export class Symbols {
   constructor(build: GoBuild, memory: Memory) {
     this.build = build;
     this.memory = memory;
-    this.frames = framesByBuild.get(build) ?? Array.from({ length: usualFunctionsMax });
-    framesByBuild.set(build, this.frames);
+    this.frames = framesByBuild.getOrInsertComputed(build, () => new FrameCache());
   }
 
   /** Takes the fields `pcHeader`, `gofunc` and `text` of Go's `moduledata`. */
@@ -177,8 +186,14 @@ export class Symbols {
   }
 
   private frameAt(pc: number): Frame {
+    const { all, recentPcs, recent } = this.frames;
+    // Fibonacci hashing.
+    const slot = Math.imul(pc, 0x9e3779b1) >>> (32 - recentBits);
+    if (recentPcs[slot] === pc) return recent[slot] as Frame;
     const number = Math.floor(pc / blocksPerFunction);
-    return ((this.frames[number] ??= [])[pc - number * blocksPerFunction] ??= this.readFrame(pc));
+    const frame = ((all[number] ??= [])[pc - number * blocksPerFunction] ??= this.readFrame(pc));
+    recentPcs[slot] = pc;
+    return (recent[slot] = frame);
   }
 
   private readFrame(pc: number): Frame {

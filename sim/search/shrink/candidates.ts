@@ -225,7 +225,8 @@ export class Search {
   readonly attempts: number;
   private readonly options: SearchOptions;
   private parallel: ParallelRunner | undefined;
-  private work = 0;
+  /** The work of its runs so far, in whichever thread. */
+  work = 0;
   /** The run that `attemptPlayed` was last given. */
   private played: { readonly key: string; readonly result: CandidateResult } | undefined;
   private workMax: number;
@@ -459,7 +460,7 @@ export class Search {
     return inControl.every((each) => inOriginalControl.some((other) => isSameViolation(each, other)));
   }
 
-  /** Whether the original reported this violation before its first fault. Until then, it is its own control. */
+  /** Whether the original had this violation before its first fault. Until then, it is its own control. */
   private hasBeforeFirstFault(violation: Violation): boolean {
     const { info, trace } = this.replays.original;
     const firstFaultNs = this.replays.known(this.original.case)?.firstFaultNs ?? 0;

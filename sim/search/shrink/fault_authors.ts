@@ -1,4 +1,4 @@
-/** Keeps track of the strategies behind a run's faults while it shrinks. A replay has no nemesis to name them. */
+/** Tracks the strategies behind a run's faults while it shrinks. A replay has no nemesis to name them. */
 import { sortedJson } from '../../base/sorted_json.ts';
 import type { ScheduledFault } from '../../faults/schedule.ts';
 import type { RunFile } from '../../trace/codec.ts';

@@ -1,7 +1,7 @@
 /**
  * Shrinks a failing run in two stages, each with its share of the budget (budget.ts). The first removes whole
- * faults, starting with the nemesis that made them (shrink_nemesis.ts). The second simplifies what is left. Its
- * passes repeat until a whole round makes no progress. They have then converged, unless the budget ran out.
+ * faults, starting with the nemesis that made them (shrink_nemesis.ts). The second simplifies what is left.
+ * Its passes repeat until a whole round makes no progress. They have then converged, if the budget lasted.
  *
  *     time            end the fault phase earlier
  *     annotations     remove notes and goals, which have no effect
@@ -117,6 +117,8 @@ export interface ShrinkResult {
   /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
   readonly tried: number;
   readonly accepted: number;
+  /** The work of the search's runs (budget.ts). */
+  readonly work: number;
   /** True if a whole round made no progress, so more attempts would not help. */
   readonly exhausted: boolean;
   /** True if no single fault can be removed, even if the rest of the run could be simpler. */
@@ -163,6 +165,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
     after,
     tried,
     accepted,
+    work: search.work,
     // The candidates are exhausted, not the budget.
     exhausted: didConverge && areFaultsMinimal,
     areFaultsMinimal,

@@ -2,8 +2,8 @@
  * The shrinker's pass that shrinks the nemesis instead of its output.
  *
  * A strategy aims: it waits for a leader, pauses that one, and resumes it after the next election. A schedule
- * has only the times and the machines that came of it. Without an earlier fault, another member leads, and the
- * same entries miss. So this pass plays the last strategies before the violation alone and once, with new
+ * has only the times and the machines that came of it. Without an earlier fault, another member leads, and
+ * the same entries miss. So this pass plays the last strategies before the violation alone and once, with new
  * draws, until one has the same violation.
  */
 import { nsPerMs } from '../../../core/limits.ts';
@@ -26,7 +26,7 @@ const share = { ofAttempts: 1 / 8, triesMax: 4 * turns.length };
 
 /** Returns the strategies before the violation, the last one first. Returns none if plays cannot help. */
 function lastStrategies(search: Search, request: RunRequest): Omit<SinglePlay, 'draw'>[] {
-  // A script's faults are the user's own. A play has no schedule to make a control run from, so it is a draft.
+  // A script's faults are the user's own. A play has no schedule for a control run, so it must be a draft.
   if (typeof request.scenario.nemesis === 'function' || search.draftRecoveryMs === undefined) return [];
   const groups = groupsOf(search, request).filter(({ atNs }) => atNs <= firstSeenMs(search) * nsPerMs);
   if (groups.length < faultsMin) return [];

@@ -49,12 +49,16 @@ export interface RunSources {
   readonly changed: readonly string[];
 }
 
-/** A request about one run. `explain` adds the explanation and the detail to a rerun's trace. */
+/**
+ * A request about one run. `explain` adds the explanation and the detail to a rerun's trace. `cause` runs the
+ * deferred experiments, and adds their results to the run's trace.
+ */
 export type ReplayRequest =
   | { readonly kind: 'ask'; readonly question: Question }
   | { readonly kind: 'sources' }
   | RerunRequest
-  | { readonly kind: 'explain' };
+  | { readonly kind: 'explain' }
+  | { readonly kind: 'cause' };
 
 /** The address at which `detcd view DIRECTORY` serves its `Results`, and takes an `OpenRequest`. */
 export const resultsAddress = 'view/results.json';
@@ -72,4 +76,5 @@ export interface ReplayResponses {
   readonly sources: RunSources;
   readonly rerun: RerunResult;
   readonly explain: null;
+  readonly cause: null;
 }

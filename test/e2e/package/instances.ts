@@ -49,6 +49,7 @@ mv data/member/snap data/member/snap.damaged
 npx detcd etcd serve --data-dir data &`,
   'docs/how-to/debug-a-failure.md': `
 npx detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/failed  # fails
+npx detcd show runs/failed cause
 npx detcd shrink runs/failed/trace.detcd
 npx detcd export --out failure.md`,
   'docs/how-to/swarm.md': `

@@ -1,7 +1,7 @@
 /** The verdict comes before the experiments, and survives whatever a forced condition does. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { appendFileSync, existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { run } from '../../../sim/api/library.ts';
@@ -11,7 +11,7 @@ import { project } from '../runtimes/node/project.ts';
 
 const slow = { tags: 'slow' };
 const detcd = join(root, 'cli/detcd.mjs');
-const env = { ...process.env, DETCD_EXPERIMENTS: '1', VITEST: undefined };
+const env = { ...process.env, DETCD_EXPERIMENTS: 'all', VITEST: undefined };
 
 const scenarioWith = (imports: string, machine: string): string => `
   import { callback, node, scenario, unique } from 'detcd';
@@ -91,6 +91,41 @@ describe('a forced condition', () => {
     const [ofObject, ofFile] = [given, path].map((each) => run(each).explain()?.data.experiments);
     expect(ofFile?.condition?.code).toBe('isUnique');
     expect(ofObject).toEqual({ ...ofFile, condition: undefined });
+  });
+});
+
+describe('an experiment that a test cannot afford', () => {
+  const node = (cwd: string, ...args: string[]) =>
+    spawnSync(process.execPath, args, { cwd, env: { ...env, DETCD_EXPERIMENTS: '1' }, encoding: 'utf8' });
+
+  it('runs with the printed command, once, and is added to the saved run', slow, () => {
+    const cwd = projectWith('node', '');
+    const [, directory = ''] =
+      /cause +npx detcd show (\S+) cause/.exec(node(cwd, 'ids.test.mjs').stdout) ?? [];
+    const trace = join(cwd, directory, 'trace.detcd');
+    const before = readRunFile(trace).info;
+    expect(before.explanation?.unanswered?.condition).toBe('deferred');
+
+    const { status, stdout } = node(cwd, detcd, 'show', directory, 'cause');
+    expect([status, stdout]).toEqual([0, expect.stringContaining('If `isUnique`')]);
+    const { digest, explanation } = readRunFile(trace).info;
+    expect(digest).toBe(before.digest);
+    expect(explanation).toMatchObject({ test: 'ids', experiments: { condition: { code: 'isUnique' } } });
+    expect(Object.values(explanation?.unanswered ?? {})).not.toContain('deferred');
+
+    const { mtimeMs } = statSync(trace);
+    expect(node(cwd, detcd, 'show', directory, 'cause').stdout).toBe(stdout);
+    expect(statSync(trace).mtimeMs).toBe(mtimeMs);
+  });
+
+  it('is refused after an edit that changes the run', slow, () => {
+    const cwd = projectWith('node', '');
+    node(cwd, 'ids.test.mjs');
+    appendFileSync(join(cwd, 'app.cjs'), `console.log('edited');`);
+    expect(node(cwd, detcd, 'show', 'cause')).toMatchObject({
+      status: 2,
+      stderr: expect.stringMatching(/no longer replays[^]*app\.cjs/),
+    });
   });
 });
 

@@ -160,7 +160,7 @@ describe.each(['callback', 'node', 'tests', 'go'] as const)('%s', (runtime) => {
         env: {
           ...process.env,
           ...folders,
-          DETCD_EXPERIMENTS: '1',
+          DETCD_EXPERIMENTS: 'all',
           VITEST: undefined,
         },
         encoding: 'utf8',
@@ -168,8 +168,8 @@ describe.each(['callback', 'node', 'tests', 'go'] as const)('%s', (runtime) => {
       expect([status, stdout]).toEqual([1, expect.stringContaining('id 0 occurred twice')]);
       const [trace = ''] = globSync(join(cwd, 'runs/*/*/trace.detcd'));
       const { losses, condition } = readRunFile(trace).info.explanation?.experiments ?? {};
-      // The first verdict precedes the experiments. vitest has so many files that they end without a result.
-      expect(stderr).toMatch(/^FAILED/m);
+      // The first verdict precedes the experiments. vitest has so many files that they are deferred.
+      if (runtime !== 'tests') expect(stderr).toMatch(/^FAILED/m);
       if (runtime !== 'tests') expect(losses?.needed).toMatchObject([{ path: '/cursor' }]);
       // The harmful branch has run to its end.
       if (runtime === 'node') expect(condition?.code).toBe('process.env.RESET');
