@@ -515,7 +515,7 @@ const disruptions: readonly Disruption[] = [
     // Only here is a change certain to be unsynced, and only a write has parts.
     affinity: { ...atFiles, write: 4 },
     endsProcess: true,
-    weight: 4,
+    weight: 3,
     testsFiles: true,
     appliesTo: usesDisk,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash', 'tear'),
@@ -751,7 +751,7 @@ const disruptions: readonly Disruption[] = [
     appliesTo: mayFillDisk,
     start: fillDisk,
   },
-  atBoot('diskError', (nemesis, victim) => failDisk(nemesis, victim, { readError: true })),
+  { ...atBoot('diskError', (nemesis, victim) => failDisk(nemesis, victim, { readError: true })), weight: 3 },
   atBoot('fullDisk', fillDisk),
   {
     family: 'openFiles',

@@ -162,7 +162,7 @@ describe('the default nemesis', () => {
   it("injects generic faults and the services' own", { tags: 'slow' }, () => {
     expect(kindsWith({})).toEqual(
       new Set(
-        'crash kill stop restart pause resume partition heal links hold release disk diskStall diskRelease clockDrift clockStep heat'.split(
+        'crash kill stop restart pause resume partition heal links hold release disk diskFaults diskStall diskRelease clockDrift clockStep heat'.split(
           ' ',
         ),
       ),
