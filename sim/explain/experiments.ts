@@ -9,7 +9,7 @@
 import { isSetting, type ScheduledFault } from '../faults/schedule.ts';
 import type { RunRequest } from '../run/run.ts';
 import { originOf } from '../run/scenario/origin.ts';
-import { type Branch, worldsWithConditions } from '../run/world/conditions.ts';
+import type { Branch } from '../run/world/conditions.ts';
 import type {
   DecidingCondition,
   ExperimentName,
@@ -52,8 +52,7 @@ export function applicableExperiments(
 ): ExperimentName[] {
   const { run, passing, withoutFaults, faultGroups } = failure;
   if (withoutFaults === 'fails' || faultGroups.length === 0) return [];
-  const hasConditions =
-    originOf(scenario)?.probeMachines !== undefined || worldsWithConditions.has(run.capture.world);
+  const hasConditions = originOf(scenario)?.probeMachines !== undefined || run.capture.world.hasConditions;
   const applies: Record<ExperimentName, boolean> = {
     losses: lossesUpTo(run.capture, endNs).length > 0,
     window: passing !== undefined && isInstantaneous(passing.faultGroup),

@@ -76,6 +76,3 @@ export class ConditionProbe implements ProbeResult {
     for (const branch of dated) this.dated.push(branch);
   }
 }
-
-/** The worlds in which a runtime has started a program whose conditions it can probe. */
-export const worldsWithConditions = new WeakSet<object>();

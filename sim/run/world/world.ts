@@ -279,6 +279,11 @@ export class World implements Topology {
    */
   conditionProbe: ConditionProbe | undefined;
   /**
+   * Whether a runtime has started a program whose conditions it can probe.
+   * @internal
+   */
+  hasConditions = false;
+  /**
    * The variables of the scenario's `env`, which override those of each of the user's programs.
    * @internal
    */

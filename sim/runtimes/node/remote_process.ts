@@ -2,7 +2,6 @@
  * The simulation thread's side of a Node process. It tells the worker thread when to run the process, and
  * executes the process's system calls (see protocol.ts).
  */
-import { worldsWithConditions } from '../../run/world/conditions.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { lineOf } from '../../run/world/location.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
@@ -53,7 +52,7 @@ export class RemoteProcess implements WorldCalls {
     const { recorder, conditionProbe } = this.host.world;
     // Forcing a condition of a workload or a test would change the question.
     const isProgram = !('builtIn' in executable) && executable.isWorkload !== true && !executable.test;
-    if (isProgram) worldsWithConditions.add(this.host.world);
+    if (isProgram) this.host.world.hasConditions = true;
     this.session.probe = conditionProbe;
     this.calls = calls;
     if (recorder?.hasSources === true) this.host.describeWaits = () => this.describeWaits();

@@ -96,7 +96,7 @@ describe("the stored failures that need the recovery's partition of 0.1.0", { ta
     const path = join(project({ 'seeds.json': written }), 'seeds.json');
     updateFailures(path, 'another test', () => []);
     const rewritten = readFileSync(path, 'utf8');
-    expect(rewritten).toContain('"$version": 3');
+    expect(rewritten).toContain('"$version": 4');
     const { out, outcomes } = runWith(rewritten);
     expect(outcomes).toEqual(['etcd/progress', 'etcd/progress']);
     expect(out.match(/recurred +with the faults in \S+, and a minority partitioned/g)).toHaveLength(2);
