@@ -12,7 +12,7 @@
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
-import { openRun, type Run, type RunRequest } from '../run/run.ts';
+import { baselineOf, openRun, type Run, type RunRequest } from '../run/run.ts';
 import { resourceKey } from '../run/world/resources.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ResourceGrowth, ResourceKind, RunInfo, RunWarning } from '../trace/run_info.ts';
@@ -44,8 +44,19 @@ interface Examination {
   readonly source: SourceLine | undefined;
 }
 
-/** By scenario and `suspicionKey`. Many seeds raise the same suspicion, and a replay costs many runs. */
-const examinations = new WeakMap<RunRequest['scenario'], Map<string, Examination>>();
+const examinations = new WeakMap<object, Map<string, Map<string, Examination>>>();
+
+/**
+ * Returns the earlier examinations of a run's program, by `suspicionKey`. Many seeds raise the same
+ * suspicion, and a replay costs many runs. Each call of `run` loads its scenario again, so they belong to the
+ * baseline, which lasts until the code changes.
+ */
+function examinationsOf(request: RunRequest, { options, faultSchedule }: RunInfo): Map<string, Examination> {
+  const owner = (faultSchedule.length > 0 ? baselineOf(request) : undefined) ?? request.scenario;
+  return examinations
+    .getOrInsertComputed(owner, () => new Map())
+    .getOrInsertComputed(JSON.stringify([options.members, options.clients, options.bugs]), () => new Map());
+}
 
 const suspicionKey = (growth: ResourceGrowth): string => `${growth.owner.program} ${resourceKey(growth)}`;
 const processKey = ({ owner }: Pick<ResourceGrowth, 'owner'>): string => `${owner.machine} ${owner.pid}`;
@@ -57,8 +68,7 @@ const processKey = ({ owner }: Pick<ResourceGrowth, 'owner'>): string => `${owne
 export function withLeakWarnings(request: RunRequest, file: RunFile, hasTime = (): boolean => true): RunFile {
   const { growth, verdict, warnings = [] } = file.info;
   if (growth === undefined || !verdict.passed) return file;
-  const known = examinations.get(request.scenario) ?? new Map<string, Examination>();
-  examinations.set(request.scenario, known);
+  const known = examinationsOf(request, file.info);
   const replays = new Replays(request, file);
   for (const ofProcess of Map.groupBy(growth, processKey).values()) {
     const suspects = ofProcess.filter((each) => needsReplay(each, known.get(suspicionKey(each))));

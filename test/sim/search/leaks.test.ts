@@ -1,16 +1,17 @@
+import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
-import { run } from '../../../sim/api/library.ts';
+import { node, run } from '../../../sim/api/library.ts';
 import { executeRun } from '../../../sim/pool/execute_run.ts';
-import { runScenario } from '../../../sim/run/run.ts';
+import { Run, runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { ResourceGauge } from '../../../sim/run/world/resources.ts';
 import { go } from '../../../sim/runtimes/go/go.ts';
 import { withLeakWarnings } from '../../../sim/search/leaks.ts';
 import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { folderWith, hasGo, scenarioOf as goScenarioOf } from '../runtimes/go/support.ts';
-import { scenarioOf } from '../runtimes/node/project.ts';
+import { project, scenarioOf } from '../runtimes/node/project.ts';
 
 /** Breaks the connection from `app` to `server` five times. The connections to `sink` are left alone. */
 const resets: Scenario = {
@@ -99,6 +100,29 @@ describe('a Node program', { tags: 'slow' }, () => {
     const planned = { scenario: 'leaks', seed: '1', canary: false };
     const inSwarm = executeRun(planned, leaking(), settings, { limitMs: 1 }).result;
     expect([inSwarm.passed, inSwarm.warnings]).toEqual([true, undefined]);
+  });
+
+  it('is examined once for all calls of `run`, until its code changes', () => {
+    const folder = project({
+      'server.cjs': server,
+      'app.cjs': `(function connect() {
+        require('fs').openSync('/tmp/a', 'a');
+        require('net').connect(80, 'server').on('error', () => {}).on('close', () => setTimeout(connect, 50));
+      })();`,
+    });
+    const machines = { server: node(join(folder, 'server.cjs')), app: node(join(folder, 'app.cjs')) };
+    const scenario = { ...resets, machines };
+    const rounds = vi.spyOn(Run.prototype, 'scheduleFaults');
+    onTestFinished(() => rounds.mockRestore());
+    const examine = (seed: number) => {
+      rounds.mockClear();
+      const leaked = run(scenario, { seed }).warnings.flatMap((each) => each.leaked ?? []);
+      return { leaked, isReplayed: rounds.mock.calls.length > 0 };
+    };
+    expect(examine(1)).toEqual({ leaked: ['file'], isReplayed: true });
+    expect(examine(2)).toEqual({ leaked: ['file'], isReplayed: false });
+    appendFileSync(join(folder, 'app.cjs'), '\nconsole.log(1);');
+    expect(examine(2)).toEqual({ leaked: ['file'], isReplayed: true });
   });
 
   it('is warned by `run` and by `simTest`', async () => {
