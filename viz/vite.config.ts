@@ -214,10 +214,23 @@ const elementFiles: Plugin = {
   },
 };
 
+/** Every schema of zod refers to its converter to JSON Schema, which no reader of traces calls. */
+const zodWithoutJsonSchema: Plugin = {
+  name: 'zod-without-json-schema',
+  transform: {
+    filter: { id: /zod[\\/]v4[\\/]core[\\/](?:to-json-schema|json-schema-processors)\.js$/ },
+    handler: (code) =>
+      Array.from(
+        code.matchAll(/^export (?:const|function) (\w+)/gm),
+        ([, name]) => `export const ${name} = () => {};`,
+      ).join('\n'),
+  },
+};
+
 /** `detcd/element` loads the stage and the steps when they are shown. detcd-run.js has all views in one script. */
 const element: UserConfig = {
   ...common,
-  plugins: [catalogues(), licenseTexts, recordPackages('element'), elementFiles],
+  plugins: [catalogues(), zodWithoutJsonSchema, licenseTexts, recordPackages('element'), elementFiles],
   build: {
     ...output,
     outDir: '../dist/element',

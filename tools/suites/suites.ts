@@ -262,6 +262,7 @@ export const suites: Record<string, Suite> = {
     command: packageTests,
     tests: ['test/e2e/package/'],
     inputs: [...usual, 'go', 'engines', 'viewer', 'fleet', 'lab', 'examples/'],
+    pages: { 'docs/how-to/embed-a-run.md': codeBlocks },
   },
   translations: {
     cpuMinutes: 1,

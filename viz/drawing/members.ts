@@ -54,7 +54,7 @@ function drawSpan(frame: Frame, row: Row, span: RoleSpan, hasLeaders: boolean): 
   // A machine of a group with roles has none only while it starts.
   const isFollower = hasLeaders && (span.role !== Role.none || row.lane.kind === 'member');
   frame.drawn.add(legendKeys[span.role] ?? (isFollower ? 'follower' : 'running'));
-  const height = bandHeight(span.role);
+  const height = bandHeight(span.role, row);
   const y = row.center - height / 2;
   const width = Math.max(1, seen.width);
   if (span.role === Role.leader) {
@@ -84,7 +84,7 @@ function drawGap(frame: Frame, row: Row, gap: GapSpan): void {
   const seen = stretch(frame, gap.startNs, gap.endNs);
   if (seen === null) return;
   const { context, palette } = frame;
-  const height = Math.min(26, row.height - 2);
+  const height = Math.min(26, 2 * (row.y + row.height - row.center) - 2);
   const y = row.center - height / 2;
   const width = Math.max(2, seen.width);
   frame.drawn.add(gap.isClean ? 'stopped' : gap.kind);
@@ -157,7 +157,7 @@ function drawTermLabels(frame: Frame, row: Row, roles: readonly RoleSpan[], firs
     drawn += 1;
     context.textAlign = 'left';
     context.textBaseline = 'alphabetic';
-    const y = row.center - bandHeight(span.role) / 2 - 4;
+    const y = row.center - bandHeight(span.role, row) / 2 - 4;
     context.lineWidth = 3;
     context.strokeStyle = palette.background;
     context.strokeText(text, x, y);

@@ -42,7 +42,7 @@ function clearance(frame: Frame, row: Row, atNs: number): number {
   if (!isMachine(row.lane)) return operationBarHeight(row) / 2;
   const life = frame.model.lives.get(row.lane.id);
   const span = life && spanAt(life.roles, atNs);
-  return span === undefined ? gap : bandHeight(span.role) / 2 + gap;
+  return span === undefined ? gap : bandHeight(span.role, row) / 2 + gap;
 }
 
 /** Draws messages as individual arrows, with labels where there is space. */

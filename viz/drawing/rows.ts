@@ -3,7 +3,7 @@
  * machines. Below them are lanes for clients, keys or watches, as the user chooses. In a failing run the
  * charts come last. The last three functions return positions within a lane, for several drawing layers.
  */
-import type { Lane } from '../../sim/base/lane.ts';
+import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import { overlappingFaults } from '../model/flags.ts';
 import { Role } from '../model/members.ts';
 import { type KeyTrack, keyTracks, pack } from '../model/operations.ts';
@@ -203,11 +203,17 @@ function sectionOf(lanes: readonly LowerLane[], height: number): SizedLane[] {
   return lanes.length === 0 ? [] : [[null, sectionGap], ...lanes.map((lane): SizedLane => [lane, height])];
 }
 
+/** The distance from the centre of a low lane's band to the lane's bottom. */
+const lowBandRoom = 10;
+
 function stacked(lanes: readonly SizedLane[]): Rows {
   const list: Row[] = [];
   let y = 0;
   for (const [lane, height] of lanes) {
-    if (lane !== null) list.push({ ...lane, y, height, center: Math.round(y + height / 2) });
+    // A low lane has its band at the bottom, to leave room for the labels above it.
+    const isLow = lane !== null && isMachine(lane.lane) && height < memberHeight.min;
+    const center = Math.round(y + height - (isLow ? lowBandRoom : height / 2));
+    if (lane !== null) list.push({ ...lane, y, height, center });
     y += height;
   }
   return { list, byLane: new Map(list.map((row) => [row.lane.id, row])), height: y };
@@ -329,12 +335,13 @@ export function operationBarHeight(row: Row): number {
 }
 
 /** A band's thickness shows the role: a follower is thinnest and a leader thickest. */
-export function bandHeight(role: number): number {
-  if (role === Role.leader) return 22;
-  return role === Role.candidate || role === Role.preCandidate ? 15 : 8;
+export function bandHeight(role: number, { height }: Row): number {
+  const [leader, candidate] = height < memberHeight.min ? [16, 12] : [22, 15];
+  if (role === Role.leader) return leader;
+  return role === Role.candidate || role === Role.preCandidate ? candidate : 8;
 }
 
 /** Returns the y of the disk activity line, below the band. */
 export function diskY(row: Row): number {
-  return row.center + Math.min(22, row.height / 2 - 6);
+  return row.center + (row.height < memberHeight.min ? lowBandRoom - 3 : Math.min(22, row.height / 2 - 6));
 }

@@ -8,7 +8,7 @@ import type { ThemeName } from '../drawing/theme.ts';
 
 export class PageTheme {
   name: ThemeName = 'light';
-  /** Its colour is the inherited one, converted to sRGB. */
+  /** Converts a colour such as `oklch(…)` to sRGB. */
   private readonly sample = h('i', {});
   /** It must be in the shadow root, outside the figure. */
   readonly probe = h('span', { class: 'theme-probe' }, this.sample);
@@ -38,6 +38,8 @@ export class PageTheme {
   }
 
   private update(): void {
+    const { color } = getComputedStyle(this.probe);
+    this.sample.style.color = `color-mix(in srgb, ${color}, ${color})`;
     const [red = 0, green = 0, blue = 0] =
       getComputedStyle(this.sample)
         .color.match(/-?[\d.]+(?:e-?\d+)?/g)

@@ -15,7 +15,9 @@ import { testMsMax } from '../../support/timeouts.ts';
 const still = { reducedMotion: 'reduce' } as const;
 
 const machines = (page: Page): Promise<string[]> =>
-  page.evaluate(`[...document.querySelectorAll('.ring-machines circle')].map(({ ariaLabel }) => ariaLabel)`);
+  page
+    .locator('.ring-machines circle')
+    .evaluateAll((all) => all.map((each) => each.getAttribute('aria-label')));
 
 async function saved(page: Page, kind: string): Promise<Buffer> {
   const [download] = await Promise.all([
@@ -104,14 +106,12 @@ describePage('teaching features', (stage) => {
     expect([...(await accessProblems(page)), ...(await axeViolations(page))]).toEqual([]);
     await page.goto('about:blank');
     await page.goto(`${link}&embed`);
-    await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
-    expect([await machines(page), await page.locator('.ring-bar b').textContent()]).toEqual([
+    await page.waitForSelector('detcd-run .ring-machines circle');
+    expect([await machines(page), await page.locator('.figure-bar b').textContent()]).toEqual([
       there,
       '3.456 s',
     ]);
-    expect(await page.locator('button:visible, input:visible, a:visible').allTextContents()).toEqual([
-      'Play',
-    ]);
+    expect(await page.locator('button:visible, a:visible').allTextContents()).toEqual(['Play']);
     expect(errors).toEqual([]);
     await page.close();
   });

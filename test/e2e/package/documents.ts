@@ -6,6 +6,7 @@
  *     console           Commands after `$ `, with expected output lines. Numbers and `...` match anything.
  *                       README.md and the tutorials must show consecutive lines, without `...`.
  *     typescript, text  A fragment of code, and anything else. They are not executed.
+ *     html              A page. element.test.ts opens those of its guide.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, sep } from 'node:path';
@@ -27,7 +28,7 @@ export interface Command {
 
 export const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 export const fileLanguages = ['ts', 'js', 'go', 'sql'];
-export const skippedLanguages = ['typescript', 'text', 'diff'];
+export const skippedLanguages = ['typescript', 'text', 'diff', 'html'];
 
 export const inClone = ['README.md', 'CONTRIBUTING.md'];
 const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map(
