@@ -150,18 +150,20 @@ const assets = {
   'sqlite3.LICENSE.md': '@sqlite.org/sqlite-wasm/dist/LICENSE.md',
 };
 
-const copiedAssets: Plugin = {
+/** Minifies a library. Its functions and classes keep their names for stack traces. */
+const compacted = (code: string): string =>
+  minifySync('chunk.mjs', code, { compress: false, mangle: { toplevel: false, keepNames: true } }).code;
+
+const copiedAssets = (mode: string): Plugin => ({
   name: 'copied-assets',
   generateBundle() {
-    for (const [fileName, path] of Object.entries(assets))
-      this.emitFile({
-        type: 'asset',
-        fileName,
-        originalFileName: `node_modules/${path}`,
-        source: readFileSync(at(`node_modules/${path}`)),
-      });
+    for (const [fileName, path] of Object.entries(assets)) {
+      const bytes = readFileSync(at(`node_modules/${path}`));
+      const source = mode !== 'quick' && fileName.endsWith('.js') ? compacted(bytes.toString()) : bytes;
+      this.emitFile({ type: 'asset', fileName, originalFileName: `node_modules/${path}`, source });
+    }
   },
-};
+});
 
 /**
  * A stack trace needs only files and lines, so the maps lose their columns and names. The sources are emptied
@@ -194,10 +196,7 @@ const compactMaps: Plugin = {
   },
 };
 
-/**
- * Compacts the chunks that hold almost only libraries, and deletes their maps, which saves 2 MB. Their
- * functions and classes keep their names for stack traces.
- */
+/** Compacts the chunks that hold almost only libraries, and deletes their maps, which saves 2 MB. */
 const compactLibraries: Plugin = {
   name: 'compact-libraries',
   generateBundle(_, bundle) {
@@ -207,8 +206,7 @@ const compactLibraries: Plugin = {
       const libraryModules = chunk.moduleIds.filter((id) => id.includes('node_modules'));
       if (libraryModules.length <= 0.95 * chunk.moduleIds.length) continue;
       Reflect.deleteProperty(bundle, `${chunk.fileName}.map`);
-      const mangle = { toplevel: false, keepNames: true };
-      chunk.code = minifySync('chunk.mjs', chunk.code, { compress: false, mangle }).code;
+      chunk.code = compacted(chunk.code);
     }
   },
 };
@@ -387,7 +385,12 @@ export default defineConfig(({ mode }) =>
     : configOf({
         input: program,
         groups,
-        plugins: [copiedAssets, programThread(mode), librariesOnDemand, mode !== 'quick' && listedScenarios],
+        plugins: [
+          copiedAssets(mode),
+          programThread(mode),
+          librariesOnDemand,
+          mode !== 'quick' && listedScenarios,
+        ],
         mode,
       }),
 );

@@ -5,9 +5,10 @@ import go from 'highlight.js/lib/languages/go';
 import shell from 'highlight.js/lib/languages/shell';
 import sql from 'highlight.js/lib/languages/sql';
 import typescript from 'highlight.js/lib/languages/typescript';
+import xml from 'highlight.js/lib/languages/xml';
 import { Marked, Renderer, type Token, type Tokens } from 'marked';
 
-for (const [name, language] of Object.entries({ bash, go, shell, sql, typescript }))
+for (const [name, language] of Object.entries({ bash, go, shell, sql, typescript, xml }))
   highlighter.registerLanguage(name, language);
 highlighter.registerAliases('js', { languageName: 'typescript' });
 

@@ -8,7 +8,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t } from '../model/text.ts';
 import css from '../style/element.css?inline';
 import type { DetcdRunElement } from './api.ts';
-import { attributeNames, readAttributes } from './attributes.ts';
+import { attributeNames, readTheme, readView } from './attributes.ts';
 import { loadRun } from './load_run.ts';
 import { PageTheme } from './page_theme.ts';
 import { Playback } from './playback.ts';
@@ -159,10 +159,10 @@ export class RunElement extends Base implements DetcdRunElement {
     await Promise.resolve();
     if (isStale()) return;
     try {
-      this.#theme.choose(readAttributes(this, Infinity).theme);
+      this.#theme.choose(readTheme(this));
       if (this.#shown === null) this.#showMessage(t`loading`, 'status');
       const model = await (this.#run ??= loadRun(this.src));
-      const { view, period } = readAttributes(this, model.durationNs);
+      const { view, period } = readView(this, model.durationNs);
       const key = JSON.stringify([view, period]);
       const makeView = await views[view]();
       if (isStale() || (this.#shown?.model === model && this.#shown.key === key)) return;

@@ -217,5 +217,3 @@ export function startWorker(): Worker {
 export async function isResults(file: Blob): Promise<boolean> {
   return /^\{\s*"kind": ?"detcd (?:swarm|fleet)"/.test(await file.slice(0, 32).text());
 }
-
-export { fetchTrace } from './fetch_trace.ts';

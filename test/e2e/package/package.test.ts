@@ -26,7 +26,7 @@ describe('installed alone', () => {
       bomFormat: 'CycloneDX',
       metadata: { component: { name: 'detcd', version } },
     });
-    const licences = ['program/', 'program/libraries/', 'viz/', 'viz/assets/docs-']
+    const licences = ['program/', 'program/libraries/', 'viz/', 'viz/assets/docs-', 'element/']
       .map((prefix) => installed(`dist/${prefix}LICENSES.md`))
       .concat(installed('dist/viz/standalone.html'))
       .join('\n');
@@ -78,8 +78,8 @@ describe('installed alone', () => {
   });
 
   // The limit leaves room for the growth of dependencies. It catches a heavy new one, or sources in the maps.
-  it('takes less than 63 MB with its dependencies', () => {
-    expect(bytesBelow(join(alone(), 'node_modules'))).toBeLessThan(63e6);
+  it('takes less than 64 MB with its dependencies', () => {
+    expect(bytesBelow(join(alone(), 'node_modules'))).toBeLessThan(64e6);
   });
 
   it('lets a project that emits declarations export a scenario of each service', async () => {
