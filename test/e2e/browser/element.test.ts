@@ -16,7 +16,8 @@ describePage('<detcd-run>', (viewer) => {
     const page = readFileSync(join(built, 'standalone.html'), 'utf8');
     files.write('detcd-run.js', readFileSync(join(built, '../element/detcd-run.js')));
     files.write('refusals.js', listRefusals);
-    files.write('five.detcd', readFileSync(fixturePath('c9e1ce23/power-failure.detcd')));
+    files.write('passed.detcd', readFileSync(fixturePath('c9e1ce23/power-failure.detcd')));
+    files.write('program.detcd', readFileSync(fixturePath('c9e1ce23/program.detcd')));
     files.write('failed.detcd', failure);
     files.write('report.html', page.replace('__DETCD_TRACE__', failure.toString('base64')));
   });
@@ -57,22 +58,23 @@ describePage('<detcd-run>', (viewer) => {
     const cases = {
       '': /^Set src/,
       'src="gone.detcd"': /^gone\.detcd: .*404/,
-      'src="cut.detcd"': /^cut\.detcd: expected/,
+      'src="cut.detcd"': /^cut\.detcd: truncated/,
       'src="newer.detcd"': /^newer\.detcd: a newer release.*999/,
       'src="report.html"': /found an HTML page/,
-      'src="five.detcd" view="ring"': /^view=ring: .*timeline, stage, steps/,
-      'src="five.detcd" from="2"': /^from=2: .*unit/,
-      'src="five.detcd" from="2s" to="1s"': /^to=1s: .*after 2s/,
-      'src="five.detcd" time="1h"': /^time=1h: the run ends at/,
-      'src="five.detcd" view="steps"': /did not fail/,
+      'src="passed.detcd" view="ring"': /^view=ring: .*timeline, stage, steps/,
+      'src="passed.detcd" from="2"': /^from=2: .*unit/,
+      'src="passed.detcd" from="2s" to="1s"': /^to=1s: .*after 2s/,
+      'src="passed.detcd" time="1h"': /^time=1h: the run ends at/,
+      'src="passed.detcd" view="steps"': /did not fail/,
     };
     const { page } = await open(scripts + Object.keys(cases).map(figure).join(''));
     expect(await figuresOf(page)).toEqual(Object.values(cases).map((text) => expect.stringMatching(text)));
-    await page.evaluate(`document.querySelectorAll('detcd-run')[1].src = 'five.detcd'`);
+    await page.evaluate(`document.querySelectorAll('detcd-run')[1].src = 'passed.detcd'`);
     expect((await figuresOf(page))[1]).toBe('timeline');
   });
 
   it("has every member's lane in view at each size, whatever the page's styles", async () => {
+    viewer.files.trace('five.detcd', { members: 5 });
     const sizes = ['360px; height: 240px', '720px; height: 400px', '1280px; height: 600px'];
     const { page } = await open(
       `${scripts}<style>* { font: 40px serif; letter-spacing: 9px } div, canvas { display: none }</style>
@@ -92,7 +94,7 @@ describePage('<detcd-run>', (viewer) => {
   it("follows the page's theme, unless it has its own", async () => {
     const { page } = await open(
       `${scripts}<style>.dark { color: oklch(0.9 0.01 250) }</style>
-      ${figure('src="five.detcd"')}${figure('src="five.detcd" theme="light"')}`,
+      ${figure('src="passed.detcd"')}${figure('src="passed.detcd" theme="light"')}`,
     );
     await figuresOf(page);
     const areDark = (): Promise<boolean[]> =>
@@ -108,8 +110,8 @@ describePage('<detcd-run>', (viewer) => {
   it('takes keys only with the focus, and leaves the address and the scrolling to the page', async () => {
     const { page, errors } = await open(
       `${scripts}<script>keys = []; addEventListener('keydown', ({ key }) => keys.push(key))</script>
-      ${figure('id="a" src="five.detcd" from="1s" to="6s"')}<p style="height: 2000px"></p>
-      ${figure('id="b" src="failed.detcd" view="steps" style="height: 240px"')}`,
+      ${figure('id="a" src="passed.detcd" from="1s" to="6s"')}<p style="height: 2000px"></p>
+      ${figure('id="b" src="program.detcd" view="steps" style="height: 240px"')}`,
     );
     await figuresOf(page);
     const state = (): Promise<unknown> =>
@@ -130,7 +132,7 @@ describePage('<detcd-run>', (viewer) => {
 
   it('plays its period, and keeps a time that was set before it was defined', async () => {
     const { page } = await open(
-      `${scripts}${figure('id="a" src="five.detcd" view="stage" to="0.5s"')}<script>a.currentTime = 0.49</script>`,
+      `${scripts}${figure('id="a" src="passed.detcd" view="stage" to="0.5s"')}<script>a.currentTime = 0.49</script>`,
     );
     await figuresOf(page);
     expect(await page.evaluate('[a.currentTime, a.paused, (a.play(), a.paused)]')).toEqual([
@@ -144,7 +146,7 @@ describePage('<detcd-run>', (viewer) => {
   it('points at the right moment, and places its arrows, in a scaled slide', async () => {
     const steps = figure('src="failed.detcd" view="steps" style="width: 700px"');
     const { page } = await open(
-      `${scripts}<div style="scale: 0.5">${figure('src="five.detcd" from="2s" to="6s"')}${steps}</div>${steps}`,
+      `${scripts}<div style="scale: 0.5">${figure('src="passed.detcd" from="2s" to="6s"')}${steps}</div>${steps}`,
     );
     await figuresOf(page);
     const { x = 0, y = 0, width = 0 } = (await page.locator('.overlay').boundingBox()) ?? {};
@@ -198,7 +200,7 @@ describePage('<detcd-run>', (viewer) => {
     const saved = await saving;
     await saved.saveAs(join(viewer.files.folder, saved.suggestedFilename()));
     const snippets = [await snippet()];
-    await page.evaluate(`location.hash = 'from=1000000000&to=2500000000'`);
+    await page.evaluate(`location.hash = 'from=1000000000&to=1500000000'`);
     await useTool(page, /^Share/);
     snippets.push(await snippet());
     await page.evaluate(`location.hash = 'stage&t=1234500000'`);
@@ -206,7 +208,7 @@ describePage('<detcd-run>', (viewer) => {
     snippets.push(await snippet());
     expect(snippets.map((text) => / view=.*?(?=>)/.exec(text)?.[0])).toEqual([
       ' view="steps"',
-      ' view="timeline" from="1s" to="2.5s"',
+      ' view="timeline" from="1s" to="1.5s"',
       ' view="stage" time="1.2345s"',
     ]);
     const post = await open(snippets.join(''));
