@@ -227,7 +227,10 @@ const zodWithoutJsonSchema: Plugin = {
   },
 };
 
-/** `detcd/element` loads the stage and the steps when they are shown. detcd-run.js has all views in one script. */
+/**
+ * `detcd/element` loads the stage and the steps when they are shown. detcd-run.js has all views in one
+ * script.
+ */
 const element: UserConfig = {
   ...common,
   plugins: [catalogues(), zodWithoutJsonSchema, licenseTexts, recordPackages('element'), elementFiles],

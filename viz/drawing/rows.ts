@@ -109,10 +109,14 @@ export function layOutRows(
   ]);
 }
 
-/** A window shows no charts if it is below this share of the run, and has fewer samples than this on average. */
+/**
+ * A window shows no charts if it is below this share of the run, and has fewer samples than this on average.
+ */
 const chartsUntil = { share: 0.1, samples: 4 };
 
-/** Whether the charts have anything to show in a window of this length. Panning does not change the answer. */
+/**
+ * Whether the charts have anything to show in a window of this length. Panning does not change the answer.
+ */
 export function hasChartsAt({ durationNs, metrics }: RunModel, windowNs: number): boolean {
   const share = windowNs / durationNs;
   const samples = share * (metrics.servedNs.length + metrics.errorNs.length);
@@ -137,13 +141,15 @@ export function rowsOfRun(
   );
 }
 
-/** The least height at which a machine's band fits, and the height that it keeps before other lanes get any. */
+/**
+ * The least height at which a machine's band fits, and the height that it keeps before other lanes get any.
+ */
 const fittedMemberHeight = { min: 22, wanted: 32 };
 
 /**
  * Like `rowsOfRun`, but leaves out lanes instead of overflowing. The machines and one line of faults come
- * first. Then follow, each if it fits whole: a second line of faults, the clients, the machines' calls, a third
- * line of faults and the first chart. A run without machines always has its clients.
+ * first. Then follow, each if it fits whole: a second line of faults, the clients, the machines' calls, a
+ * third line of faults and the first chart. A run without machines always has its clients.
  */
 export function fittedRows(
   model: RunModel,

@@ -11,8 +11,8 @@
  */
 
 /**
- * The element `<detcd-run>`. Its string properties reflect its attributes, and are '' without one. A time in an
- * attribute has a unit, as in `2.5s` or `800ms`, or is `end`.
+ * The element `<detcd-run>`. Its string properties reflect its attributes, and are '' without one. A time in
+ * an attribute has a unit, as in `2.5s` or `800ms`, or is `end`.
  *
  * It fires `load` when it has a new run or view to show, `error` (an ErrorEvent) when it shows a message
  * instead, and `timeupdate` when `currentTime` changes. None of them bubbles.

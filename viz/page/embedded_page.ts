@@ -1,4 +1,6 @@
-/** Shows a run as one `<detcd-run>`: if the address has `embed`, or in a frame that is too low for its page. */
+/**
+ * Shows a run as one `<detcd-run>`: if the address has `embed`, or in a frame that is too low for its page.
+ */
 import { isTestRun } from '../../sim/trace/summary/suite.ts';
 import { h } from '../drawing/dom.ts';
 import { hasStage } from '../drawing/stage_position.ts';

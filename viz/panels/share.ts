@@ -1,4 +1,7 @@
-/** The share dialog: a link, a QR code, an iframe and a `<detcd-run>` for the view on screen. Loaded on first use. */
+/**
+ * The share dialog: a link, a QR code, an iframe and a `<detcd-run>` for the view on screen. Loaded on first
+ * use.
+ */
 import { generate } from 'lean-qr/nano';
 import { button, download, h, replaceChildren, svg } from '../drawing/dom.ts';
 import type { TimeWindow } from '../drawing/frame.ts';

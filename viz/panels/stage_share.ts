@@ -1,6 +1,6 @@
 /**
- * Saves the cluster animation (the stage) as an image or a GIF, from the share dialog. Everything is generated
- * in the browser. Loaded on first use.
+ * Saves the cluster animation (the stage) as an image or a GIF, from the share dialog. Everything is
+ * generated in the browser. Loaded on first use.
  *
  * A GIF has only 256 colours, so its palette holds the theme's colours and their antialiased blends. A GIF
  * also has no motion compression, so each frame holds only the rectangle that changed, with unchanged pixels

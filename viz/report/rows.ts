@@ -98,7 +98,10 @@ export function statesAtViolation(model: RunModel, { columns, violation }: Expla
   });
 }
 
-/** Returns the explanation to draw below a headline. If that is the message, the last row has only the property. */
+/**
+ * Returns the explanation to draw below a headline. If that is the message, the last row has only the
+ * property.
+ */
 export function diagramOf(explanation: Explanation, failure: FailureSummary | undefined): Explanation {
   if (failure?.message !== undefined) return explanation;
   const label = verbatim(explanation.violation.id);

@@ -112,8 +112,8 @@ export class SequenceDiagram {
   }
 
   /**
-   * Marks a step of the failing run, dims the later rows, and scrolls to it without moving the page. Without a
-   * step, it shows them all alike.
+   * Marks a step of the failing run, dims the later rows, and scrolls to it without moving the page. Without
+   * a step, it shows them all alike.
    */
   advanceTo(current: Step | undefined): void {
     const [first] = this.explanation.steps;
