@@ -57,6 +57,25 @@ describe('phases', () => {
     );
   });
 
+  it('start no operation of the workload before the last machine has booted', () => {
+    const seen: string[] = [];
+    const server = () => (
+      seen.push('boot'),
+      { onRequest: (_: unknown, respond: (ok: 1) => void) => respond(1) }
+    );
+    run({
+      ...withoutBaseline,
+      machines: { a: callback(server, { count: 1 }), b: callback(server, { count: 8 }) },
+      clients: 8,
+      durationMs: 500,
+      nemesis: noFaults,
+      *workload(client) {
+        seen.push((yield* client.request(`b-${client.number}`, 'ping')).status);
+      },
+    });
+    expect(seen.slice(0, 17)).toEqual([...Array(9).fill('boot'), ...Array(8).fill('ok')]);
+  });
+
   it('a service that never becomes ready fails the run, and that violation is listed first', () => {
     const stuck: Service = {
       kind: 'stuck',
