@@ -8,11 +8,11 @@
  *     causes        the ancestors of the evidence, and what went wrong among its descendants
  *     faults        for each fault, what it interrupted, the first message that it disrupted, and the retry
  *     files         the changes whose loss an experiment has shown to be needed (disruptions.ts)
+ *     boots         a message that a machine missed before its boot (disruptions.ts)
  *     successors    the connection that replaced one which a fault ended (closes.ts)
  *     closes        a close that discarded bytes, if a selected action follows from it (closes.ts)
  *     services      the services' events that mention an id from a selected action
  *     stalls        the last goroutines that a `preempt` fault stalled
- *     values        the few other actions that mention a value from the violation
  *     transactions  the SQL transactions behind the evidence, and their rivals (transactions.ts)
  *     difference    the first action that differs from the passing run
  *
@@ -31,7 +31,6 @@
  */
 import type { LaneId } from '../base/lane.ts';
 import type { FaultGroup } from '../trace/summary/fault_groups.ts';
-import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
 import {
   type Action,
@@ -92,7 +91,6 @@ const Score = {
   cited: 100,
   /** A step that a service or a runtime has reported. */
   reported: 95,
-  causeOfCrash: 93,
   /** From this score on, an action is shown even if there is no room. */
   firstDifference: 92,
   transaction: 88,
@@ -101,7 +99,6 @@ const Score = {
   relatedEvent: 83,
   disrupted: 80,
   retry: 68,
-  mentionsValue: 64,
   beforeFault: 62,
   /** Below this score, an action is only background, and is left out if a similar one is shown. */
   effect: 60,
@@ -165,9 +162,7 @@ class Selector {
     for (const action of read) this.addEvidence(action, Score.readByProperty);
     if (needsGuesses) {
       this.addNamedMachines();
-      const mentions = this.actionsWithViolationIds();
-      this.nominateEach(mentions, Score.mentionsValue);
-      this.addTransactions(mentions);
+      this.addTransactions(this.actionsWithViolationIds());
       this.nominateEach(lostWork(this.failure, this.actions), Score.reported);
       // A run that passes without one fault has most likely missed the same messages.
       if (this.failure.passing === undefined)
@@ -265,13 +260,11 @@ class Selector {
   }
 
   /**
-   * Nominates the causes of an action or event, the nearest first. It stops at the machine's start, or at a
+   * Nominates the causes of an action, the nearest first. It stops at the machine's start, or at a
    * shape that it has already seen, which suggests a loop such as polling.
    */
-  private addCauses(effect: Action | Pick<Action, 'cause' | 'order'>, firstScore: number): void {
-    // A bare trace event has no shape that a cause could repeat.
-    const isAction = 'kind' in effect;
-    const shapes = new Set(isAction ? [shapeOf(effect)] : []);
+  private addCauses(effect: Action, firstScore: number): void {
+    const shapes = new Set([shapeOf(effect)]);
     for (const [distance, cause] of this.run.ancestorsOf(effect, chainMax).entries()) {
       if (shapes.has(shapeOf(cause)) || isProcessChange(cause, 'start')) return;
       shapes.add(shapeOf(cause));
@@ -312,26 +305,13 @@ class Selector {
     return actionsMentioning(ids, this.actions);
   }
 
-  /** Nominates the last actions of each machine that the violation names, and the causes of its crash. */
+  /** Nominates the last actions of each machine that the violation names. */
   private addNamedMachines(): void {
     const values = valuesIn(this.failure.violation);
     for (const { id: lane } of this.run.capture.info.lanes.filter(({ name }) => values.includes(name))) {
       const own = this.actions.filter((action) => lanesOf(action).includes(lane));
       this.nominateEach(own.slice(-chainMax).reverse(), Score.onNamedMachine, Penalty.context);
-      this.addCausesOfCrash(lane);
     }
-  }
-
-  /** Nominates the causes of a machine's presumed crash, if that machine ran just before the violation. */
-  private addCausesOfCrash(lane: LaneId): void {
-    const { trace } = this.run.capture;
-    const citedEvents = this.failure.violation.evidence;
-    const violationEvent = citedEvents.find((event) => trace.kinds[event] === Kind.violation);
-    // Without the violation's own trace event, there is no telling which machine ran just before it.
-    if (violationEvent === undefined) return;
-    // A crash is recorded at once, so the preceding trace event is taken for its cause.
-    const crash = { order: violationEvent, cause: violationEvent - 1 };
-    if (trace.lanes[crash.cause] === lane) this.addCauses(crash, Score.causeOfCrash);
   }
 
   /**
