@@ -325,9 +325,9 @@ describe('determinism', () => {
     [/\bWeakRef\b|\bFinalizationRegistry\b/, 'depends on the garbage collector'],
   ];
 
-  /** These implement the promises and clocks of callback programs, or put them in place of the real ones. */
+  /** These implement the promises and clocks of callback programs, or guard against the real ones. */
   const simulatesGlobals =
-    /^sim\/(?:world\/(?:guard|real_work)|runtimes\/callback\/(?:async_functions|callback|event_loop|files|globals|promise|record_log))\.ts$/;
+    /^sim\/(?:world\/(?:guard|real_work)|run\/world\/unawaited|runtimes\/callback\/(?:async_functions|callback|event_loop|files|globals|promise|record_log))\.ts$/;
 
   it('core, sim and scenarios use no source of nondeterminism', () => {
     const found = all

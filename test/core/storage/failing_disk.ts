@@ -33,11 +33,12 @@ export class FailingDisk extends VirtualDisk {
     return true;
   }
 
-  override write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
+  override write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand) {
     const { faults } = this;
     if (this.fails('write', path)) faults.writeErrorPer10k = 10_000;
-    super.write(path, offsetBytes, written);
+    const error = super.write(path, offsetBytes, written);
     faults.writeErrorPer10k = 0;
+    return error;
   }
 
   /** Even an overwrite can find the disk full, as on a copy-on-write filesystem. */

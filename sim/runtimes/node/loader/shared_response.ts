@@ -6,10 +6,10 @@
  */
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
+import type { Mounts } from '../../../host/mounts.ts';
 import { outsideProcesses, reach } from '../isolation.ts';
 import type { NodeProcess } from '../process.ts';
 import type { CompiledModule } from './compile.ts';
-import type { Loader } from './loader.ts';
 
 const requireReal = createRequire(import.meta.url);
 /** The classes of the objects that a response leads to. */
@@ -48,8 +48,8 @@ export function namesResponseClass(module: CompiledModule, text: string): boolea
   return mentions.getOrInsertComputed(module, () => /\b(?:Response|Headers|[Ff]ormData)\b/.test(text));
 }
 
-/** Returns the shared class, and keeps the changes that the loader's process makes to it private. */
-export function sharedResponseOf({ process, mounts }: Loader): typeof Response {
+/** Returns the shared class, and keeps the changes that the process makes to it private. */
+export function sharedResponseOf(process: NodeProcess, mounts: Mounts): typeof Response {
   const { classes, files } = sharedModules();
   if (!sharers.has(process)) {
     sharers.add(process);

@@ -170,7 +170,9 @@ function createResponse(request: PlainRequest, { head, body }: IncomingResponse)
   const stream = allowsBody(status) ? streamOf(body, request.signal) : null;
   const init = { status, statusText: statusTextOf(head), headers: headers as [string, string][] };
   const loader = loaderOf(current());
-  const Class = loader.needsOwnResponse ? current().own(ownResponseOf) : sharedResponseOf(loader);
+  const Class = loader.needsOwnResponse
+    ? current().own(ownResponseOf)
+    : sharedResponseOf(current(), loader.mounts);
   return markFetched(new Class(stream, init), request.url);
 }
 

@@ -27,7 +27,7 @@ function* writtenBy(steps: readonly Round[], write: (written: Uint8Array | Bytes
   const plainWrite = disk.write.bind(disk);
   disk.write = (to, offsetBytes, written) => {
     write(written);
-    plainWrite(to, offsetBytes, written);
+    return plainWrite(to, offsetBytes, written);
   };
   const database = bench.database();
   bench.settle();
