@@ -64,7 +64,7 @@ describe('the grid of the logs', () => {
   /** Makes a log from its entries' terms. Those from `firstWrite` on are writes. */
   const log = (terms: string, commitIndex: number, firstWrite: number): LogView => ({
     commitIndex,
-    entries: [...terms].map((term, at) => ({
+    entries: terms.split('').map((term, at) => ({
       index: at + 1,
       term: Number(term),
       command: '',
