@@ -119,7 +119,7 @@ export const drawnSubjects: Readonly<Record<string, readonly (readonly RegExp[])
   lease: [[/\d\.\d s left/], [/no lease/], [/lock = c2/, /s left/]],
   redis: [[/no response/], [/x = 1/, /OK/], [times(3, 'no x')]],
   zookeeper: [[/no \/x · stale/, /not found/], [times(3, '/x = \\w+')], [times(3, 'x = 1')]],
-  multiraft: [[/c–…/], [/ranges/, /\|end /], [/a ?= ?90/, /b ?= ?110/]],
+  multiraft: [[/[a-z]–…/], [/ranges/, /\|end /], [/a ?= ?90/, /b ?= ?110/]],
   gossip: [[/n1 suspect/], [/n1 is dead/], [/down/, /quorum 3 of 5/]],
   'v2-watch': [[/discarded/], [/error 401/], [/skipped/], [/history/, /at revision \d/]],
   quota: [
