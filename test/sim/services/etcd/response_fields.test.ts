@@ -46,8 +46,8 @@ const undetermined: readonly Exemption[] = [
     'It depends on the release and its storage format.',
   ],
   [
-    /^(status\.(dbSizeQuota|downgradeInfo.*)|hash_kv\.hash_revision|alarm\.header)$/,
-    'Older releases omit it. current_api.test.ts covers a built-in member.',
+    /^(status\.downgradeInfo|hash_kv\.hash_revision|alarm\.header)$/,
+    'Older releases omit it. api_models.test.ts covers a wrong revision.',
   ],
   [/^auth_status\.authRevision$/, 'Releases differ in the requests that raise it.'],
   [/^hash_kv\.compact_revision$/, 'A member can compact on its own. api_models.test.ts covers its bounds.'],

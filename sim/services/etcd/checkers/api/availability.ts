@@ -68,7 +68,13 @@ export function refusals(settings: ApiSettings) {
     timeoutLeaderFailure: timedOut,
     timeoutConnectionLost: timedOut,
     timeoutWaitAppliedIndex: disturbed,
-    timeoutLeaderTransfer: ({ request }) => allowedIf(request.kind === 'move_leader'),
+    // Raft abandons a transfer after an election timeout.
+    timeoutLeaderTransfer: (at) =>
+      allowedIf(
+        at.request.kind === 'move_leader' &&
+          mayHaveTimedOut(at, { ...settings, requestTimeoutMs: settings.electionMs }),
+      ),
+    watchCanceled: ({ request, isCalm }) => allowedIf(request.kind === 'watch' && !isCalm),
   } satisfies ApiModel['conditions'];
 }
 

@@ -14,9 +14,16 @@ import { LeasesModel } from './lease_listings.ts';
 import { MembersModel } from './members.ts';
 import type { ApiModel, ApiSettings, Condition, Expect } from './model.ts';
 import { PermissionsModel } from './permissions.ts';
-import { duplicateKey, exceedsLibraryLimit, optionalErrors, tooManyOps, validation } from './rejections.ts';
+import {
+  causedErrors,
+  duplicateKey,
+  exceedsLibraryLimit,
+  optionalErrors,
+  tooManyOps,
+  validation,
+} from './rejections.ts';
 import { about } from '../../../../trace/subject.ts';
-import { nsPerMs, storedNameBytesMax } from '../../../../../core/limits.ts';
+import { nsPerMs } from '../../../../../core/limits.ts';
 
 /** The properties that `checkApi` verifies. */
 export const apiGuarantees = {
@@ -150,15 +157,17 @@ class ApiChecker {
     this.permissions = permissions;
     this.leases = leases;
     this.all = all;
-    const optional = { ...optionalErrors, ...refusals(settings) };
+    const optional = {
+      ...optionalErrors,
+      ...causedErrors(all, settings, (at) => headers.leastRevision(at)),
+      ...refusals(settings),
+    };
     // The type makes sure that every error has a condition.
     const conditions: Record<ErrorName, Condition> = {
       ...validation,
       tooManyOps: tooManyOps(settings.txnOperationsMax),
       duplicateKey: duplicateKey(settings),
       ...optional,
-      // The limit applies to the log entry, whose size a client does not see.
-      ...((settings.requestBytesMax ?? Infinity) < 2 * storedNameBytesMax && { requestTooLarge: () => null }),
       ...members.conditions,
       ...alarms.conditions,
       ...leases.conditions,

@@ -27,6 +27,11 @@ const urlsText = (urls: readonly string[]): string =>
     .sort(compareStrings)
     .join(' ');
 
+const addedHosts = ({ request }: Exchange): string[] =>
+  request.kind === 'member_add'
+    ? request.member_add.peerURLs.map((url) => url.trim().split(/[/:]+/)[1] ?? '')
+    : [];
+
 function targetOf(request: ApiRequest): bigint | undefined {
   if (request.kind === 'member_remove') return request.member_remove.ID;
   if (request.kind === 'member_update') return request.member_update.ID;
@@ -53,6 +58,7 @@ export class MembersModel implements ApiModel {
   private readonly published = new Variables<bigint, boolean>(() => false);
   /** By id: the start of the first request that may have removed the member. */
   private readonly removals = new Map<bigint, number>();
+  private readonly additions: readonly Exchange[];
   private readonly mayHaveJoined: boolean;
   private readonly learnersMax: number;
   private readonly idOf: (exchange: Exchange) => bigint | undefined;
@@ -65,6 +71,7 @@ export class MembersModel implements ApiModel {
   ) {
     this.idOf = idOf;
     this.founders = founders;
+    this.additions = exchanges.filter(({ request }) => request.kind === 'member_add');
     this.learnersMax = learnersMax;
     this.mayHaveJoined = mayHaveJoined;
     this.roles = new Variables((id) => (founders.includes(id) ? 'voter' : 'absent'));
@@ -126,11 +133,18 @@ export class MembersModel implements ApiModel {
     );
   }
 
+  /** An id derives from the URLs and the time, so a new member can get that of another on its host. */
+  private mayReuseId(at: Exchange): boolean {
+    const others = this.additions.filter((each) => each !== at && each.start < at.end).flatMap(addedHosts);
+    return addedHosts(at).some((host) => others.includes(host) || /^n\d+$/.test(host));
+  }
+
   readonly conditions = {
-    // An id derives from the URLs and the time, so a new member can get that of a present or removed one.
-    memberExists: ({ request }) => allowedIf(request.kind === 'member_add'),
+    memberExists: (at) => allowedIf(this.mayReuseId(at)),
     memberNotFound: (at) =>
-      at.request.kind === 'member_add' ? null : this.is(targetOf(at.request), 'absent', at),
+      at.request.kind === 'member_add'
+        ? allowedIf(this.mayReuseId(at))
+        : this.is(targetOf(at.request), 'absent', at),
     memberNotLearner: (at) =>
       at.request.kind === 'member_promote' && this.is(targetOf(at.request), 'voter', at),
     // A learner that has never run has none of the log.

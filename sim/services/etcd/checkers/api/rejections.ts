@@ -1,13 +1,20 @@
-/** The conditions of the errors that need no model, because they depend only on the request. */
+/** The conditions of the errors that need no model, because they depend only on the requests. */
 import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import { type PutRequest, type RequestOp, txnsIn } from '../../../../../core/api/kv.ts';
 import { isAuthRequest, isRequestOp, newPasswordOf, validPeerUrls } from '../../../../../core/api/rpcs.ts';
 import { encodeRequest } from '../../../../../core/api/wire.ts';
 import { type ByteString, fromText, toText } from '../../../../../core/base/bytes.ts';
-import { passwordBytesMax, storedNameBytesMax, txnOperationsMax } from '../../../../../core/limits.ts';
+import {
+  passwordBytesMax,
+  rangeResponseBytesMax,
+  requestBytesMax,
+  storedNameBytesMax,
+  txnOperationsMax,
+} from '../../../../../core/limits.ts';
 import { toTheEnd } from '../history/etcd_history.ts';
 import { writesTwice } from '../history/txn_writes.ts';
-import { type ApiRequest, type Exchange, hasSucceeded, operationsOf } from './exchanges.ts';
+import { growthBytes } from './alarms.ts';
+import { type ApiRequest, type Exchange, hasSucceeded, mayTakeEffect, operationsOf } from './exchanges.ts';
 import { allowedIf, type ApiModel, type ApiSettings, type Condition } from './model.ts';
 
 const txnsOf = (request: ApiRequest) => (request.kind === 'txn' ? [...txnsIn(request.txn)] : []);
@@ -78,9 +85,8 @@ const onlyFor =
     allowedIf(kinds.includes(request.kind));
 const aboutAuth: Condition = ({ request }) =>
   allowedIf(isAuthRequest(request) || request.kind === 'authenticate');
-/** The smallest of the limits on a request's size is that for a name. */
-const isLarge = (request: ApiRequest): boolean =>
-  request.kind !== 'watch' && encodeRequest(request).length > storedNameBytesMax;
+const sizeOf = (request: ApiRequest): number =>
+  request.kind === 'watch' ? 0 : encodeRequest(request).length;
 
 /** The errors that a member may return under a condition, but never has to. */
 export const optionalErrors = {
@@ -94,14 +100,12 @@ export const optionalErrors = {
     ),
   passwordTooLong: ({ request }) =>
     allowedIf(request.kind !== 'watch' && (newPasswordOf(request)?.length ?? 0) > passwordBytesMax),
-  requestTooLarge: ({ request }) => allowedIf(isLarge(request)),
-  responseTooLarge: onlyFor('range', 'txn', 'delete_range'),
-  alarmNotGiven: onlyFor('alarm'),
-  watchCanceled: onlyFor('watch'),
+  alarmNotGiven: ({ request }) =>
+    allowedIf(
+      request.kind === 'alarm' && !request.alarm.memberID && (request.alarm.alarm ?? 'NONE') === 'NONE',
+    ),
 
   // The checkers of the store and of auth know the state that these depend on.
-  compacted: onlyFor('range', 'txn', 'compact', 'hash_kv', 'watch'),
-  futureRevision: onlyFor('range', 'txn', 'compact', 'hash_kv'),
   leaseNotFound: onlyFor('put', 'txn', 'lease_revoke'),
   leaseExists: onlyFor('lease_grant'),
   rootUserNotExist: aboutAuth,
@@ -118,9 +122,57 @@ export const optionalErrors = {
   authFailed: aboutAuth,
   noPasswordUser: aboutAuth,
   tokenVerifyOnly: onlyFor(),
-  // The caller's user may be deleted after its token was checked.
-  userNotFound: (at) => (at.route.token ? null : aboutAuth(at)),
 } satisfies ApiModel['conditions'];
+
+/**
+ * Like `optionalErrors`, for those that need a setting or another request as their cause. `leastRevision`
+ * returns a revision that the member must have reached.
+ */
+export function causedErrors(
+  all: readonly Exchange[],
+  settings: ApiSettings,
+  leastRevision: (at: Exchange) => number,
+) {
+  const { requestBytesMax: limitBytes = requestBytesMax, compactsItself, hasSnapshots } = settings;
+  const hasUnknownState = settings.hasHiddenWrites || settings.isDamaged;
+  const follows = (at: Exchange, isCause: (request: ApiRequest) => boolean): boolean =>
+    hasUnknownState ||
+    all.some((each) => each.start < at.end && mayTakeEffect(each) && isCause(each.request));
+  // The store's checker has the other requests that name a revision.
+  const hashedRevision = ({ request }: Exchange): number =>
+    request.kind === 'hash_kv' ? (request.hash_kv.revision ?? 0) : 0;
+  return {
+    // The limit applies to the log entry, which also has the name of the caller's user.
+    requestTooLarge: ({ request }) =>
+      allowedIf(
+        sizeOf(request) + 2 * storedNameBytesMax > limitBytes ||
+          (isAuthRequest(request) && sizeOf(request) > storedNameBytesMax),
+      ),
+    // Each operation can return all that was ever written.
+    responseTooLarge: ({ request }) =>
+      allowedIf(
+        isRequestOp(request) &&
+          (hasUnknownState ||
+            operationsOf(request).length * all.reduce((bytes, each) => bytes + growthBytes(each.request), 0) >
+              rangeResponseBytesMax),
+      ),
+    compacted: (at) => {
+      const revision = hashedRevision(at);
+      if (revision <= 0) return onlyFor('range', 'txn', 'compact', 'watch')(at);
+      // A restore can mark revisions as compacted.
+      return allowedIf(
+        compactsItself ||
+          hasSnapshots ||
+          follows(at, (other) => other.kind === 'compact' && other.compact.revision >= revision),
+      );
+    },
+    futureRevision: (at) =>
+      hashedRevision(at) > leastRevision(at) ? null : onlyFor('range', 'txn', 'compact')(at),
+    // The caller's user may be deleted after its token was checked.
+    userNotFound: (at) =>
+      at.route.token && follows(at, ({ kind }) => kind === 'user_delete') ? null : aboutAuth(at),
+  } satisfies ApiModel['conditions'];
+}
 
 function hasInvalidText(value: unknown): boolean {
   if (typeof value === 'string') return fromText(toText(value as ByteString)) !== value;
@@ -129,7 +181,7 @@ function hasInvalidText(value: unknown): boolean {
 
 /** Whether a library's limit explains an error that etcd's API does not define. */
 export function exceedsLibraryLimit({ request }: Exchange, { code }: ErrorResponse): boolean {
-  if (code === grpcCodes.RESOURCE_EXHAUSTED) return isLarge(request);
+  if (code === grpcCodes.RESOURCE_EXHAUSTED) return sizeOf(request) > storedNameBytesMax;
   // Since 3.7, the decoder rejects a name, password or URL that is not UTF-8.
   return (
     code === grpcCodes.INTERNAL &&

@@ -167,7 +167,12 @@ const learner = member(7, true);
 const addLearner = call('member_add', learner, { member: learner, ...members(learner) });
 const update = (after: object): Step => call('member_update', member(7, true, 1), members(after));
 const status = (fields: object, route?: Partial<Route>): Step =>
-  call('status', {}, { isLearner: false, errors: [], dbSize: 0, ...fields }, route);
+  call(
+    'status',
+    {},
+    { isLearner: false, errors: [], dbSize: 0, version: '3.5.0', dbSizeQuota: 0, ...fields },
+    route,
+  );
 
 const noSpace = { alarm: 'NOSPACE', memberID: 1n };
 const corrupt = { alarm: 'CORRUPT', memberID: 1n };
@@ -225,6 +230,10 @@ const rejected = receive({ created: true, canceled: true, watch_id: -1, cancel_r
 /** A pair is a step of the valid history, and the step that replaces it in the invalid one. */
 const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step])[]>> = {
   'api/membership': {
+    'a new id is taken only after a member with that host': [
+      [ask('member_add', { peerURLs: ['http://x:1'] }), nothing],
+      call('member_add', { peerURLs: ['http://x:2'] }, 'memberExists'),
+    ],
     'an update keeps a learner': [addLearner, [update(member(7, true, 1)), update(member(7, false, 1))]],
     'a member that has not started has no name': [
       addLearner,
@@ -486,13 +495,57 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     ],
     'progress is optional': [[create({ progress_notify: true }), create()], created, receive({})],
   },
-  'etcd/accurate-status': Object.fromEntries(
-    Object.entries({ cluster_id: 8n, member_id: 2n, raft_term: 1, revision: 4 }).map(([field, value]) => [
-      `a header has the right ${field}`,
-      [put(), [status({}), status({ header: { ...header, [field]: value } })]],
-    ]),
-  ),
+  'etcd/accurate-status': {
+    'a status has the quota': [
+      [2 ** 31, 0].map((dbSizeQuota) => status({ version: '3.6.6', dbSizeQuota })) as [Step, Step],
+    ],
+    'an old release may omit the quota': [
+      [0, 5].map((dbSizeQuota) => status({ version: '3.6.5', dbSizeQuota })) as [Step, Step],
+    ],
+    "a status has at least its header's term": [[status({ raftTerm: 3 }), status({ raftTerm: 1 })]],
+    'a hash names its revision': [
+      [4, 5].map((hash_revision) => call('hash_kv', { revision: 4 }, { hash_revision })) as [Step, Step],
+    ],
+    ...Object.fromEntries(
+      Object.entries({ cluster_id: 8n, member_id: 2n, raft_term: 1, revision: 4 }).map(([field, value]) => [
+        `a header has the right ${field}`,
+        [put(), [status({}), status({ header: { ...header, [field]: value } })]],
+      ]),
+    ),
+  },
   'etcd/justified-rejections': {
+    'a request is too large only near the limit': [
+      [1_570_000, 100_000].map((bytes) =>
+        call('put', { key: 'a', value: 'v'.repeat(bytes) }, 'requestTooLarge'),
+      ) as [Step, Step],
+    ],
+    'a response is too large only with much data': [
+      [configure({ hasHiddenWrites: true }), put()],
+      call('range', { key: 'a' }, 'responseTooLarge'),
+    ],
+    'only an empty alarm is not given': [
+      [{}, noSpace].map((alarm) => call('alarm', { action: 'ACTIVATE', ...alarm }, 'alarmNotGiven')) as [
+        Step,
+        Step,
+      ],
+    ],
+    'a hash is compacted only after a compaction': [
+      [call('compact', { revision: 4 }), call('compact', { revision: 2 })],
+      call('hash_kv', { revision: 3 }, 'compacted'),
+    ],
+    'a hash of a past revision is not in the future': [
+      put(),
+      put(),
+      [6, 5].map((revision) => call('hash_kv', { revision }, 'futureRevision')) as [Step, Step],
+    ],
+    'a transfer times out only after a while': [
+      [fault, nothing],
+      call('move_leader', { targetID: 2n }, 'timeoutLeaderTransfer'),
+    ],
+    "a caller's user is missing only after a deletion": [
+      [call('user_delete', { name: 'u' }), nothing],
+      call('defragment', {}, 'userNotFound', { token: 't' }),
+    ],
     'an invalid request fails': [[call('put', { key: '' }, 'emptyKey'), call('put', { key: '' })]],
     'a valid request is not invalid': [fault, [put(), put('emptyKey')]],
     'an outage needs a fault': [put(), [fault, nothing], put('noLeader')],
