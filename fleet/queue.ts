@@ -416,7 +416,13 @@ async function recordVerdict(
   reasons.push(...missedGoalsAfter(all.at(-2)?.reasons, { scenario, goalRuns, results }));
   const sum = sumNotes(all);
   // The failures have a table of their own.
-  const latest = results.map((result) => ({ ...result, failures: [], knownFailures: [], fingerprint: {} }));
+  const latest = results.map((result) => ({
+    ...result,
+    failures: [],
+    knownFailures: [],
+    fingerprint: {},
+    patch: undefined,
+  }));
   await sql(
     'update fleet.ranges set verdict = $2, latest = $3 where id = $1',
     id,

@@ -59,7 +59,7 @@ export async function failuresOf(sql: Sql, only: number | null = null): Promise<
 }
 
 /** One of the results that a range keeps. Its batches replay no stored failure. */
-export type LatestResult = Omit<SwarmResult, 'hasRecurred' | 'untried'>;
+export type LatestResult = Omit<SwarmResult, 'hasRecurred' | 'untried' | 'patch'>;
 
 /** The arguments of a range's runs. `list` is the path of its known failures. */
 interface RangeArguments {

@@ -23,8 +23,8 @@ const deepest = [
 ];
 
 /** Returns one round over the catalogue's scenarios `names`. It lists a scenario once for each run. */
-export function swarmRound(names: readonly string[], isUpstream: boolean): string[] {
-  return isUpstream ? upstreamRound(names) : weightedRound(names);
+export function swarmRound(names: readonly string[], isUpstream: boolean, isCompared = false): string[] {
+  return isUpstream ? upstreamRound(names, isCompared) : weightedRound(names);
 }
 
 /**
@@ -44,10 +44,10 @@ function weightedRound(names: readonly string[]): string[] {
 
 /**
  * Upstream etcd is slow, and is checked mostly through its API. So the whole API gets the first runs, and
- * every second one after them.
+ * every second one after them. In a comparison those have a single member, which stays in step for longer.
  */
-function upstreamRound(names: readonly string[]): string[] {
+function upstreamRound(names: readonly string[], isCompared: boolean): string[] {
   const others = [...new Set([...deepest, ...names])].filter((name) => name !== alone && name !== three);
   const opening = [alone, alone, alone, alone, alone, three, three];
-  return [...opening, ...others.flatMap((name, at) => [at % 2 === 0 ? alone : three, name])];
+  return [...opening, ...others.flatMap((name, at) => [isCompared || at % 2 === 0 ? alone : three, name])];
 }

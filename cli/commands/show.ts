@@ -5,7 +5,7 @@ import { reportIn, traceFileName } from '../../sim/files/run_files.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatRow, styleFor } from '../../sim/report/format.ts';
-import { reportJson } from '../../sim/report/swarm_report.ts';
+import { reportJson, swarmExitCode } from '../../sim/report/swarm_report.ts';
 import { formatSwarmReport } from '../../sim/report/swarm_text.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { shellQuote } from '../../core/host/printing.ts';
@@ -101,5 +101,5 @@ function showSwarm(path: string, { json, verbose }: ShowFlags): number {
   const swarm = readSwarm(path);
   if (json) printJson(reportJson(swarm));
   else print(formatSwarmReport(swarm, styleFor(process.stdout), verbose));
-  return exitCodes[swarm.verdict.outcome];
+  return swarmExitCode(swarm);
 }

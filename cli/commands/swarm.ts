@@ -45,7 +45,13 @@ import { type FinishedSearch, type ResultsLog, search } from '../../sim/pool/sea
 import type { PlanOptions, Subject } from '../../sim/pool/search_plan.ts';
 import { goalRunsDefault } from '../../sim/search/search_verdict.ts';
 import { subjectOf } from '../../sim/testing/test_subject.ts';
-import { type CampaignResults, collect, commandFor, reportJson } from '../../sim/report/swarm_report.ts';
+import {
+  type CampaignResults,
+  collect,
+  commandFor,
+  reportJson,
+  swarmExitCode,
+} from '../../sim/report/swarm_report.ts';
 import { formatSwarmReport } from '../../sim/report/swarm_text.ts';
 import { parseShard, readResults, resultsFileName, ResultsWriter } from '../../sim/files/results_files.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
@@ -60,7 +66,7 @@ import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
-import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { buildEtcd, changesOf } from '../../sim/services/etcd/upstream/versions.ts';
 import { planSingleFaults, runSeed } from '../../sim/search/seed_run.ts';
 import { recordLastFailure } from '../../sim/files/run_records.ts';
 import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
@@ -82,6 +88,7 @@ export interface SwarmFlags extends RunFlags, VerboseFlags {
   readonly goalRuns?: number;
   readonly runLimit?: number;
   readonly coverage?: string;
+  readonly against?: string;
 }
 
 /** Defines `detcd swarm`. */
@@ -123,10 +130,14 @@ export function defineSwarm(command: CliCommand): void {
     .addOption(sharedOption('run-limit', 'default: 10m, or 30m for Go packages'))
     .option('--coverage <FILE>', 'write the line coverage of the Node programs, in the lcov format')
     .addOptions([...runOptions('seed'), knownFailuresOption()])
+    .option(
+      '--against <VERSION>',
+      'with --etcd: also run each seed on this release or checkout, and report the responses that differ',
+    )
     .verbose('each cause in full, every note, and the metrics')
     .json()
     .exitCodes(
-      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing)',
+      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing), 5 no run failed, but a response differs from that of --against',
     )
     .takesGoArgs()
     .runs((names: string[], flags: SwarmFlags) => runSwarm([swarmOptions(names, flags)], flags));
@@ -173,7 +184,7 @@ export async function runSwarm(
     print(formatRow(shown === undefined ? 'results' : 'report', shown ?? dirname(options.file)));
     if (failure !== undefined) addExperiments(failure, { json });
   }
-  return exitCodes[collected.verdict.outcome];
+  return swarmExitCode(collected);
 }
 
 /**
@@ -236,12 +247,19 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
     throw new UsageError(
       '--single-faults needs a scenario, as in `detcd swarm ./app.ts --single-faults all`.',
     );
+  const { etcd, against } = flags;
+  if (against !== undefined && etcd === undefined)
+    throw new UsageError(
+      `--against needs the etcd to compare with it, as in \`detcd swarm --etcd ../etcd --against ${against}\`.`,
+    );
   const chosen = chosenScenarios(names, flags);
   const scenarios = chosen.map(({ scenario }) => scenario);
   const { seed: _, bugs, ...sizes } = runChoice(flags, ...scenarios);
   // Build here, so that an error is reported once, and the build does not count towards a run's time limit.
   prepareRuns(scenarios, flags.etcd);
-  const settings: RunSettings = { ...sizes, bugs };
+  if (against !== undefined) buildEtcd(against);
+  const changes = etcd === undefined ? undefined : changesOf(etcd);
+  const settings: RunSettings = { ...sizes, bugs, ...(against !== undefined && { against }) };
   // Fail now if the file cannot be written, and not after the last run.
   if (flags.coverage !== undefined) writeOutput('--coverage', flags.coverage, '', { flag: 'a' });
   const { from, shard = onlyShard, resume = false, knownFailures } = flags;
@@ -276,11 +294,13 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
     round: isCatalogue
       ? swarmRound(
           scenarios.map(({ name }) => name),
-          flags.etcd !== undefined,
+          etcd !== undefined,
+          against !== undefined,
         )
       : undefined,
     labels: {
       ...(isCatalogue && { isCatalogue }),
+      ...(changes && { changes }),
       ...(knownFailures && { knownFailuresPath: knownFailures.path }),
     },
     jobs: flags.jobs,

@@ -56,7 +56,7 @@ export const storedFormats = {
   results: {
     noun: msg('format/results', 'file of swarm results'),
     oldest: 2,
-    version: 4,
+    version: 5,
     reader: 'parseResults',
   },
   link: { noun: msg('format/link', 'share link'), oldest: 1, version: 2, reader: 'specOfLink' },

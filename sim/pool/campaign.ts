@@ -14,8 +14,8 @@ import { optionsFor } from './execute_run.ts';
 import { type Runner, type RunOutcome, type RunSettings, type SeedJob, terminatesId } from './worker_pool.ts';
 
 export interface Campaign {
-  /** A rule that generates the runs, or a list of them. */
-  readonly plan: SwarmPlan | readonly SwarmRun[];
+  /** A rule that generates the runs, or the runs themselves. */
+  readonly plan: SwarmPlan | Iterable<SwarmRun>;
   readonly settings: RunSettings;
   /** Returns the scenario of a run. A canary's is built in, even if the plan has another of that name. */
   readonly scenarioOf: (run: SwarmRun) => LoadedScenario;
@@ -62,7 +62,7 @@ export async function runCampaign(
   const done = new Set(before.map(runKey));
   const results: SwarmResult[] = [];
   const startMs = performance.now();
-  const runs = 'scenarios' in plan ? swarmRuns(plan) : plan.values();
+  const runs = 'scenarios' in plan ? swarmRuns(plan) : plan[Symbol.iterator]();
   let isStopped = false;
   const next = (): SwarmRun | null => {
     if (stop.requested || isStopped || performance.now() - startMs >= timeMs) return null;

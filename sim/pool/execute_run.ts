@@ -25,6 +25,7 @@ import { sameCodeId } from '../trace/fingerprint.ts';
 import type { RunOptions } from '../trace/run_info.ts';
 import { createViolation, type Violation } from '../trace/violation.ts';
 import { examineRun } from './confirm.ts';
+import { examinePatch } from './patch_run.ts';
 import { describeError, type RunSettings, type SeedJob } from './worker_pool.ts';
 
 /** The outcome of a run. */
@@ -65,7 +66,9 @@ export function executeRun(
     const request = { ...finished.request, console: undefined };
     const hasTime = (): boolean => timing().wallMs < limitMs / 3;
     const { file, divergence } = examineRun(request, finished.file, { isRepeated, hasTime });
-    const executed = { request, file, problem: null, result: summarizeRun(run, seeded, file, timing()) };
+    const patch = examinePatch(request, file, settings.against);
+    const result = { ...summarizeRun(run, seeded, file, timing()), ...(patch && { patch }) };
+    const executed = { request, file, problem: null, result };
     return divergence === undefined
       ? executed
       : divergedRun({ ...executed, file: finished.file }, divergence);
@@ -142,11 +145,12 @@ function requestFor(
   scenario: CompleteScenario,
   settings: RunSettings,
 ): RunRequest {
+  const { against: _, ...ofRun } = settings;
   if (isCanary) return { scenario, seed, bugs: [canary.bug] };
   return {
     scenario,
     seed,
-    ...settings,
+    ...ofRun,
     ...(isShort && { durationMs: shortDurationMs(scenario.durationMs) }),
   };
 }

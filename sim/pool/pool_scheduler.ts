@@ -6,6 +6,7 @@ import { addCoverage, type CoverageReporter } from '../files/coverage_files.ts';
 import type { LoadedScenario } from '../load/loader.ts';
 import type { RunRequest } from '../run/run.ts';
 import type { Coverage } from '../runtimes/node/code_coverage/counts.ts';
+import { steeredRuns } from '../search/steering.ts';
 import { countRuns, type SwarmResult, swarmRuns, withoutFingerprint } from '../search/swarm.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
@@ -103,7 +104,9 @@ export class PoolScheduler implements Scheduler<ConfirmedCause> {
     const hasGoTests = subjects.some(({ scenario }) => scenario.origin.isGoTest === true);
     const { runLimitMs = hasGoTests ? goRunLimitMsDefault : runLimitMsDefault } = this.options;
     const confirmations = new Confirmations((result, file) => confirm({ result, file }));
-    const remaining = countRuns(plan, results);
+    const changedLines = subjects.length > 1 ? (options.labels?.changes?.lines ?? []) : [];
+    const isSteered = changedLines.length > 0;
+    const remaining = isSteered ? Math.max(0, countRuns(plan) - results.length) : countRuns(plan, results);
     this.runners = Array.from(
       { length: Math.min(jobs, remaining) },
       () => new ConfirmingRunner(confirmations),
@@ -112,7 +115,7 @@ export class PoolScheduler implements Scheduler<ConfirmedCause> {
     try {
       await runCampaign(
         {
-          plan,
+          plan: isSteered ? steeredRuns(plan, changedLines, results) : plan,
           settings,
           runLimitMs,
           timeMs,

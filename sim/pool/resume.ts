@@ -14,7 +14,15 @@ import type { Subject } from './search_plan.ts';
 /** One in this many earlier passes is repeated, from the last one back, up to `sampleMax` of them. */
 const sampleEvery = 20;
 const sampleMax = 10;
-const settingNames = ['members', 'clients', 'durationMs', 'bugs', 'etcd', 'knownFailures'] as const;
+const settingNames = [
+  'members',
+  'clients',
+  'durationMs',
+  'bugs',
+  'etcd',
+  'against',
+  'knownFailures',
+] as const;
 
 /**
  * Describes what has changed since `earlier` was written, or returns undefined if nothing has. `session` is

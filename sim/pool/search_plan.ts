@@ -58,7 +58,7 @@ export interface PlanOptions extends Partial<Pick<SwarmPlan, 'shard' | 'canaryEv
   /** See `SwarmPlan.scenarios` (default: each subject once). */
   readonly round?: readonly string[] | undefined;
   /** Further fields of the results' header. */
-  readonly labels?: Pick<SessionLine, 'variant' | 'isCatalogue' | 'knownFailuresPath'>;
+  readonly labels?: Pick<SessionLine, 'variant' | 'isCatalogue' | 'knownFailuresPath' | 'changes'>;
 }
 
 /** Whether `defaultBudget` ends the search. */

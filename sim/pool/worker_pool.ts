@@ -27,6 +27,8 @@ export interface RunSettings {
   readonly durationMs?: number;
   readonly bugs: readonly string[];
   readonly etcd?: string;
+  /** Another build of etcd, on which each seed runs too, for a comparison of the responses. */
+  readonly against?: string;
   readonly knownFailures?: readonly KnownFailure[];
 }
 

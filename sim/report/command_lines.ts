@@ -16,6 +16,8 @@ export interface CommandPaths {
   readonly scenario?: string | undefined;
   /** The value of `--known-failures`. */
   readonly knownFailures?: string | undefined;
+  /** The value of `--against`. The command is then a swarm of one seed. */
+  readonly against?: string | undefined;
 }
 
 type SeededRun = Pick<RunInfo, 'scenario' | 'seed' | 'options'>;
@@ -38,6 +40,7 @@ export function reproduceCommand(
   if (durationMs !== defaults.durationMs) words.push(`--duration ${durationText(durationMs)}`);
   if (bugs.length > 0) words.push(`--bug ${shellQuote(bugs.join(','))}`);
   if (etcd !== undefined) words.push(`--etcd ${shellQuote(etcd)}`);
+  if (paths.against !== undefined) words.push(`--against ${shellQuote(paths.against)}`);
   words.push(...envFlags(run.options));
   if (paths.knownFailures !== undefined) words.push(`--known-failures ${shellQuote(paths.knownFailures)}`);
   if (goArgs.length > 0)
@@ -55,6 +58,7 @@ function envFlags({ env = {} }: RunInfo['options']): string[] {
 /** Returns the start of a reproduce command, such as `run split-vote --seed 3`. */
 function commandWithSeed({ scenario: name, seed, options }: SeededRun, paths: CommandPaths): string {
   const scenario = shellQuote(paths.scenario ?? name);
+  if (paths.against !== undefined) return `swarm ${scenario} --from ${shellQuote(seed)} --seeds 1`;
   if (options.imported === undefined) return `run ${scenario} --seed ${shellQuote(seed)}`;
   return `etcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${shellQuote(seed)}`;
 }

@@ -4,6 +4,13 @@
  */
 import { shellQuote } from '../../core/host/printing.ts';
 import { failpointSites } from '../../core/server/config.ts';
+import {
+  type Changes,
+  type ComparisonTally,
+  type LineTally,
+  tallyComparisons,
+  tallyLines,
+} from '../search/patch_results.ts';
 import { failureReasons, type GoalRuns } from '../search/search_verdict.ts';
 import { type SwarmResult, type SwarmTally, tally } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
@@ -12,6 +19,7 @@ import { type MetricRow, type MetricTable, tabulateMetrics } from '../trace/summ
 import { withServedShare } from '../trace/summary/service_text.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { reproduceCommand } from './command_lines.ts';
+import { exitCodes } from './exit_codes.ts';
 import {
   fingerprintsIn,
   type ResultsFile,
@@ -62,6 +70,10 @@ export interface CampaignResults {
   readonly tolerated: Readonly<Record<string, readonly KnownFailure[] | undefined>>;
   /** The value of `--known-failures`. */
   readonly knownFailuresPath: string | undefined;
+  /** Set if the runs are on a checkout. */
+  readonly changes: (Omit<Changes, 'lines'> & { readonly lines: readonly LineTally[] }) | undefined;
+  /** Set if they were compared with another build. */
+  readonly comparison: ComparisonTally<SwarmResult> | undefined;
 }
 
 /** The facts about a search that its results lack. */
@@ -141,7 +153,10 @@ export function collect(
   // Shards run at the same time, and variants one after another.
   const totalMs = files.reduce((sum, { elapsedMs }) => sum + elapsedMs, 0);
   const parallel = variants.length === 0 ? files : [{ results: all, elapsedMs: totalMs }];
+  const { against, changes } = files[0]?.sessions.at(-1) ?? {};
+  const comparison = against === undefined ? undefined : tallyComparisons(against, all);
   const gaps = [
+    ...(comparison === undefined ? [] : comparisonGaps(comparison)),
     ...givenGaps,
     ...counted.results.flatMap(({ untried = [] }) => untried),
     ...conflictsIn(files),
@@ -178,7 +193,33 @@ export function collect(
     defaults,
     tolerated,
     knownFailuresPath: files[0]?.sessions.at(-1)?.knownFailuresPath,
+    changes: changes && { ...changes, lines: tallyLines(changes.lines, all) },
+    comparison,
   };
+}
+
+/** A difference may be intended, so it is no violation. But only a review can tell. */
+function comparisonGaps({ against, compared, groups }: ComparisonTally<SwarmResult>): StructuredMessage[] {
+  if (groups.length > 0)
+    return [
+      msg('swarm/differences', 'some responses differ from those of {against}, and need a review', {
+        against,
+      }),
+    ];
+  return compared > 0
+    ? []
+    : [
+        msg(
+          'swarm/nothing-compared',
+          'no response was compared with {against}, because the builds take different times or get different faults from the start',
+          { against },
+        ),
+      ];
+}
+
+/** Returns the exit code of a swarm. A failure or an error takes precedence over a difference. */
+export function swarmExitCode({ verdict: { outcome }, comparison }: CampaignResults): number {
+  return exitCodes[outcome === 'inconclusive' && comparison?.groups[0] !== undefined ? 'different' : outcome];
 }
 
 /** If one variant of a comparison has faults, then one without any is its control. */
@@ -203,10 +244,11 @@ function perMinute({ results, elapsedMs }: Pick<ResultsFile, 'results' | 'elapse
   return elapsedMs === 0 ? 0 : (results.length * 60_000) / elapsedMs;
 }
 
-/** Returns the command that reproduces a run. */
+/** Returns the command that reproduces a run, or its comparison with the build `against`. */
 export function commandFor(
   { scenario, seed, members, clients, durationMs, bugs, etcd, hasRecurred }: SwarmResult,
   { sources, defaults, knownFailuresPath }: CampaignResults,
+  against?: string,
 ): string {
   const { path, env } = sources[scenario] ?? {};
   // Only a search replays stored failures.
@@ -222,6 +264,7 @@ export function commandFor(
   return reproduceCommand({ scenario, seed, options }, defaults[scenario] ?? {}, {
     scenario: path ?? scenario,
     knownFailures: knownFailuresPath,
+    against,
   });
 }
 
@@ -255,6 +298,7 @@ function unfinished({ path, sessions, results }: ResultsFile): string[] {
 /** The output of `detcd show --json` and `detcd swarm --json`. */
 export function reportJson(collected: CampaignResults) {
   const { counted, verdict, missing, seedsPerMinute, elapsedMs, goalRuns, build, files } = collected;
+  const { changes, comparison } = collected;
   return {
     build,
     passed: verdict.outcome === 'passed',
@@ -296,6 +340,22 @@ export function reportJson(collected: CampaignResults) {
       failpointsNeverArmed: neverArmed(counted),
     }),
     disagreements: counted.disagreements,
+    ...(changes && { changes }),
+    ...(comparison && {
+      comparison: {
+        against: comparison.against,
+        responses: comparison.responses,
+        compared: comparison.compared,
+        differences: comparison.groups.map(({ example, runs }) => ({
+          ...example,
+          runs: runs.map((run) => ({
+            scenario: run.scenario,
+            seed: run.seed,
+            reproduce: commandFor(run, collected, comparison.against),
+          })),
+        })),
+      },
+    }),
   };
 }
 

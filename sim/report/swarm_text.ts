@@ -29,6 +29,7 @@ import {
 } from './format.ts';
 import { formatEntry } from './known_failures.ts';
 import { comparisonLines, formatAnswer, metricLines } from './metric_table.ts';
+import { patchRows } from './patch_text.ts';
 import { type CampaignResults, commandFor } from './swarm_report.ts';
 import { emptyReadLines, faultsLine, untriedLines } from './pass_summary.ts';
 import { indented } from './summary_text.ts';
@@ -51,6 +52,7 @@ export function formatSwarmReport(collected: CampaignResults, style: Style, verb
     ...(opensWithAnswer ? [] : [formatVerdict(verdict.outcome, titleOf(collected), style)]),
     ...causeLines(collected, verbose),
     ...reasons.flatMap((reason) => hanging('  ', describeReason(reason), 4)),
+    ...patchRows(collected, verbose),
     ...(answer === undefined
       ? []
       : [

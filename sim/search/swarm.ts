@@ -16,6 +16,7 @@ import type { FailurePattern, SuggestedEntry } from '../trace/known_failure.ts';
 import { entriesFor, patternOf } from '../run/verdict/known_failures.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
 import { compareSeeds, singleFaultOf } from '../base/seed.ts';
+import type { PatchResult } from './patch_results.ts';
 import { testCosts, workOf } from './budget.ts';
 import { type ServiceOverrides, serviceOverridesOf } from '../trace/service_overrides.ts';
 import type { ServiceProfile } from '../trace/summary/service_profile.ts';
@@ -190,6 +191,8 @@ export interface SwarmResult extends RunResult, ServiceOverrides {
   readonly faults: Readonly<Record<string, number>>;
   /** How often each armed failpoint fired, which may be 0. Absent if none was armed. */
   readonly failpoints?: Readonly<Record<string, number>>;
+  /** Set if the run is on a checkout, or was compared with another build. */
+  readonly patch?: PatchResult;
   /** See `RunInfo.fingerprint`. In a results file, it has only what the lines before it lack. */
   readonly fingerprint?: Fingerprint;
   /** See `RunInfo.strategies`. Absent if the run passed. */

@@ -18,6 +18,7 @@ import {
   messageSchema,
 } from '../trace/run_info_schema.ts';
 import { migrateResult, migrateSessions } from './migrate_results.ts';
+import { type Changes, changesSchema, patchResultSchema } from './patch_results.ts';
 import type { GoalRuns } from './search_verdict.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 import {
@@ -51,6 +52,10 @@ export interface SessionLine extends ServiceOverrides {
   readonly clients?: number;
   readonly durationMs?: number;
   readonly bugs: readonly string[];
+  /** The build with which each run is compared (`--against`), if any. */
+  readonly against?: string;
+  /** Set if the runs are on a checkout. */
+  readonly changes?: Changes;
   /** The known failures that a flag or an option added, and the path that the flag named. */
   readonly knownFailures?: readonly KnownFailure[];
   readonly knownFailuresPath?: string;
@@ -120,6 +125,8 @@ const sessionSchema = versionSchema.extend({
   fingerprints: z.record(z.string(), fingerprint).optional(),
   bugs: strings,
   ...serviceOverridesShape(z.string()),
+  against: z.string().optional(),
+  changes: changesSchema.optional(),
   knownFailures: knownFailuresSchema.optional(),
   knownFailuresPath: z.string().optional(),
   sources: z.record(z.string(), z.object({ path: z.string(), env: recordedEnvSchema.optional() })),
@@ -162,6 +169,7 @@ const runSchema = z.object({
   checked: strings.optional(),
   faults: counts,
   failpoints: counts.optional(),
+  patch: patchResultSchema.optional(),
   activity: activitySchema.optional(),
   warnings: arrayOf(warningSchema).optional(),
   fingerprint: fingerprint.optional(),

@@ -1,7 +1,7 @@
 /** Lets a service add hooks to the source of the program that it builds. Only the overlay has the changes. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { PackageChanges } from './linux_files.ts';
+import type { GoPackage, PackageChanges } from './linux_files.ts';
 
 /** A named place in a program, such as a failpoint. Its patch defines the kinds. */
 export interface Hook {
@@ -19,6 +19,7 @@ export interface GoPatch {
   edit(
     name: string,
     sources: ReadonlyMap<string, string>,
+    listed: GoPackage,
   ): { readonly files: ReadonlyMap<string, string>; readonly hooks: readonly Hook[] };
 }
 
@@ -34,7 +35,7 @@ export function applyPatch(
     const kept = each.kept
       .filter((name) => name.endsWith('.go'))
       .map((name) => [name, readFileSync(join(Dir, name), 'utf8')] as const);
-    const edited = patch.edit(Name, new Map([...kept, ...each.added]));
+    const edited = patch.edit(Name, new Map([...kept, ...each.added]), each.package);
     hooks.push(...edited.hooks);
     return {
       ...each,

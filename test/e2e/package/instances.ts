@@ -81,9 +81,8 @@ const realBugCommands = ['etcd-watch', 'qos2'].map((name) => [
 export const notRunHere: Readonly<Record<string, string>> = {
   ...Object.fromEntries(realBugCommands),
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
-  'detcd swarm --etcd ../etcd --stop-on-failure': 'needs a checkout of etcd',
+  'detcd swarm --etcd ../etcd --against v3.6.18': 'needs a checkout of etcd',
   'detcd swarm ./tests/integration --seeds 200 -- -run TestLease': 'needs a checkout of etcd',
-  'detcd swarm snapshot-storm --seeds 40 --etcd ../etcd': 'needs a checkout of etcd',
   'detcd view --host': 'test/cli/view.test.ts runs it',
   'npm run test:full': 'test/tidy/suites.test.ts runs it',
   'npm run test:full -- --no-cache': 'test/tidy/suites.test.ts runs it',

@@ -10,8 +10,9 @@ import { targetsOf } from '../../../faults/strategies/default_nemesis.ts';
 import type { Strategy } from '../../../faults/strategy.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
 import type { ServiceContext } from '../../../run/scenario/service.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
 import type { Script } from '../../../world/script.ts';
-import type { FailpointEffect } from '../faults/context.ts';
+import { type FailpointEffect, isChangedLine } from '../faults/context.ts';
 import type { FailpointAction } from '../faults/member.ts';
 import type { EtcdNemesisMethods } from './nemesis.ts';
 
@@ -57,6 +58,9 @@ const sleeps = {
   ],
 } as const;
 
+/** The most changed lines that a run arms on one member. */
+const armedLinesMax = 4;
+
 /** The failpoints of one run. */
 interface FailpointPlan {
   /** The percentage of seeds that arm any. A third as many stall the leader. */
@@ -64,12 +68,8 @@ interface FailpointPlan {
   readonly electionMs: number;
 }
 
-/** Returns the rows for the table of strategies. They obey the options of the default nemesis. */
-export function failpointStrategies(
-  { world, machines, nemesisOptions }: ServiceContext,
-  nemesis: EtcdNemesis,
-  { percent, electionMs }: FailpointPlan,
-): Strategy[] {
+/** Returns the machines and the effects that the options of the default nemesis allow. */
+function scopeOf({ world, machines, nemesisOptions }: ServiceContext, nemesis: EtcdNemesis) {
   const { generic } = targetsOf(nemesis, nemesisOptions ?? {});
   const targets = machines.filter((machine) => generic.includes(machine));
   const effects = (['crash', 'sleep', 'error'] as const).filter(
@@ -77,6 +77,16 @@ export function failpointStrategies(
   );
   // A replay applies a fault before all events of its time, and some of those may have run already.
   const start = (script: Script): void => world.startNemesis(script, 1);
+  return { targets, effects, start };
+}
+
+/** Returns the rows for the table of strategies. */
+export function failpointStrategies(
+  context: ServiceContext,
+  nemesis: EtcdNemesis,
+  { percent, electionMs }: FailpointPlan,
+): Strategy[] {
+  const { targets, effects, start } = scopeOf(context, nemesis);
   return [
     {
       name: 'failpoints',
@@ -93,6 +103,41 @@ export function failpointStrategies(
       run: () => stallLeader(nemesis, targets, electionMs),
     },
   ];
+}
+
+/**
+ * Returns the row that crashes or delays members at some of a checkout's changed lines. Two seeds in three
+ * have no such fault, so they run as on the release. `lastFired` returns a member's last failpoint.
+ */
+export function changedLineStrategy(
+  context: ServiceContext,
+  nemesis: EtcdNemesis,
+  lines: readonly string[],
+  lastFired: (member: number) => string | undefined,
+): Strategy {
+  const { random } = nemesis;
+  const { targets, effects, start } = scopeOf(context, nemesis);
+  const allowed = effects.filter((effect) => effect !== 'error');
+  return {
+    name: 'changed-lines',
+    isDrawn: random.chance(1, 3) && allowed.length > 0,
+    *run() {
+      // Any line can be preempted, but for no longer than the checks allow for that.
+      const drawEffect = () =>
+        random.pick(allowed) === 'crash'
+          ? { mode: random.pick(['keep', 'drop', 'tear'] as const) }
+          : { sleepNs: random.pick([2, 15, 100]) * nsPerMs, times: 5 };
+      for (const member of targets.filter((machine) => nemesis.members.includes(machine)))
+        for (const site of random.shuffle([...lines]).slice(0, armedLinesMax)) {
+          // A line may run once in a run, or thousands of times.
+          const skip = random.below(random.pick([1, 1, 10, 300]));
+          nemesis.inject({ kind: 'failpoint', member, site, skip, ...drawEffect() });
+        }
+      yield* restartAfterFailpoints(nemesis, targets, start, (member) =>
+        isChangedLine(lastFired(member) ?? ''),
+      );
+    },
+  };
 }
 
 function armAll(nemesis: EtcdNemesis, targets: readonly number[], effects: readonly FailpointEffect[]): void {
@@ -130,6 +175,7 @@ function* restartAfterFailpoints(
   nemesis: EtcdNemesis,
   machines: readonly number[],
   start: (script: Script) => void,
+  isOwn: (member: number) => boolean = () => true,
 ): Script {
   function* restart(member: number): Script {
     yield* nemesis.sleepBetween(1, nemesis.random.pick([50, 500]));
@@ -138,7 +184,7 @@ function* restartAfterFailpoints(
   for (;;) {
     const boundary = yield* nemesis.untilBoundary({
       machine: machines,
-      where: ({ kind }) => kind === 'failpoint',
+      where: ({ kind, machine }) => kind === 'failpoint' && isOwn(machine),
     });
     if (boundary === null) return;
     start(restart(boundary.machine));

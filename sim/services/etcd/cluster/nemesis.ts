@@ -118,6 +118,7 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
       faultMethods.failpoint,
       (member, site, skip, action) => {
         const sites = (['crash', 'sleep', 'error'] as const).flatMap((each) => methods.failpointSites(each));
+        sites.push(...(cluster.faultContext.changedLines?.() ?? []));
         checkArguments('failpoint', { site }, { site: z.enum([...new Set([...failpointSites, ...sites])]) });
         return faultMethods.failpoint.call(nemesis, member, site, skip, action);
       },

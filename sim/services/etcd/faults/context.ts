@@ -22,6 +22,8 @@ export interface EtcdFaultContext {
   timeOut(member: number, cause: number): void;
   /** Returns the failpoints of the members that can have this effect. */
   failpointSites(effect: FailpointEffect): readonly string[];
+  /** Returns the further sites at which a checkout of upstream etcd can crash or sleep: its changed lines. */
+  changedLines?(): readonly string[];
   /** Sends the member `via` a request to add, remove or promote `member`, or to make it the leader. */
   changeCluster(via: number, request: ClusterRequest, member: number, cause: number): void;
   /** Sends a member `count` no-op requests, each of which adds an entry to the Raft log. */
@@ -86,6 +88,9 @@ export function effectOf({ sleepNs, error }: ArmedFailpoint): FailpointEffect {
   return sleepNs !== undefined ? 'sleep' : error === true ? 'error' : 'crash';
 }
 
+/** Whether a failpoint's site is a changed line, such as `server/storage/quota.go:152`, and not a name. */
+export const isChangedLine = (site: string): boolean => site.includes(':');
+
 /** Returns the reason if this etcd lacks a failpoint, or its effect. */
 export function whyNoFailpoint(
   world: EtcdFaultContext,
@@ -93,6 +98,7 @@ export function whyNoFailpoint(
 ): StructuredMessage | undefined {
   const [{ site }, effect] = [failpoint, effectOf(failpoint)];
   if (world.failpointSites(effect).includes(site)) return undefined;
+  if (effect !== 'error' && world.changedLines?.().includes(site) === true) return undefined;
   return msg('etcd/no-failpoint', 'this etcd has no failpoint {site} with the effect {effect}', {
     site,
     effect,

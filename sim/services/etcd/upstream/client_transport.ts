@@ -16,6 +16,7 @@ import { CallTraffic } from './call_traffic.ts';
 import { Channel, type LeaseCall, type WatchCall } from './channel.ts';
 import { avoidedResponse, type IssueFilter } from './issue_filter.ts';
 import type { Membership } from './membership.ts';
+import type { Observations } from './observations.ts';
 import type { Subject } from './subject.ts';
 
 /** An open stream of lease renewals. */
@@ -44,6 +45,7 @@ export class GrpcTransport implements ClientTransport {
   private readonly membership: Membership;
   private readonly issues: IssueFilter;
   private readonly subject: Subject;
+  private readonly observations: Observations;
   private readonly channels = new Map<number, Channel>();
   private readonly streams = new Map<number, WatchCall>();
   private readonly leaseStreams = new Map<number, RenewalStream>();
@@ -51,7 +53,14 @@ export class GrpcTransport implements ClientTransport {
   private readonly userTokens = new Set<string | undefined>();
   private lastStream = 0;
 
-  constructor(clusterState: ClusterState, membership: Membership, issues: IssueFilter, subject: Subject) {
+  constructor(
+    clusterState: ClusterState,
+    membership: Membership,
+    issues: IssueFilter,
+    subject: Subject,
+    observations: Observations,
+  ) {
+    this.observations = observations;
     this.subject = subject;
     this.issues = issues;
     this.clusterState = clusterState;
@@ -137,6 +146,8 @@ export class GrpcTransport implements ClientTransport {
     const call: WatchCall = this.channelOf(client).watch(member, route, window, {
       onResponse: (response) => {
         observer.onResponse(response);
+        const atNs = this.clusterState.scheduler.nowNs;
+        this.observations.watchMessages.push({ stream, member, atNs, watch: response });
         if (progress.mayBeEarly(response) && this.issues.avoids('earlyProgress')) return call.take(1);
         if (response.fragment) this.clusterState.onTrigger('fragment', member);
         this.clusterState.journal?.add('watchResponse', Number(member), { client, response });

@@ -32,11 +32,13 @@ import { WrittenEntries } from './database_invariants.ts';
 import type { Evidence } from './evidence.ts';
 import { siteOf, sitesOf } from './failpoints.ts';
 import { configure, memberFlags } from './flags.ts';
+import { namesOf } from './hooks.ts';
 import { withSimulatedPeerUrls } from './imported.ts';
 import type { IssueFilter } from './issue_filter.ts';
 import { UpstreamMachine } from './machine.ts';
 import { UpstreamMember } from './member_log.ts';
 import { Membership } from './membership.ts';
+import { Observations } from './observations.ts';
 import { PeerTraffic } from './peer_traffic.ts';
 import { ProgramCalls } from './program_calls.ts';
 import type { Subject } from './subject.ts';
@@ -99,11 +101,12 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> {
   ) {
     const clusterState = new ClusterState(world, options);
     const membership = new Membership(clusterState);
-    const transport = new GrpcTransport(clusterState, membership, issues, subject);
+    const observations = new Observations(world.trace, clusterState.exchanges.all);
+    const transport = new GrpcTransport(clusterState, membership, issues, subject, observations);
     const log = new WrittenEntries();
     const machines = Array.from(
       { length: clusterState.machines },
-      (_, i) => new UpstreamMachine(clusterState, i + 1, issues.evidence, log),
+      (_, i) => new UpstreamMachine(clusterState, i + 1, issues.evidence, log, observations),
     );
     super(clusterState, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
@@ -340,6 +343,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> {
       hasElectionTimer: () => false,
       timeOut: never,
       failpointSites: (effect) => sitesOf(this.hooks, effect),
+      changedLines: () => namesOf(this.hooks, 'line'),
       changeCluster: (via, request, member, cause) => {
         const call = admin.allocate();
         this.request(via, adminRequest(request, member), cause, (response) => {

@@ -12,8 +12,17 @@
  */
 import type { GoPatch, Hook } from '../../../runtimes/go/patch.ts';
 
-/** The kinds of `Hook`. A `flag` is only found, not added. Unlike a `failpoint`, an `error` can also fail. */
-export type HookKind = 'failpoint' | 'error' | 'limit' | 'flag';
+/**
+ * The kinds of `Hook`. A `flag` is only found, not added. Unlike a `failpoint`, an `error` can also fail. The
+ * last four are the `Changes` of a checkout (changed_lines.ts).
+ */
+export type HookKind =
+  'failpoint' | 'error' | 'limit' | 'flag' | 'base' | 'line' | 'declaration' | 'uncompared';
+
+/** Returns the distinct names of the hooks of one kind. */
+export function namesOf(hooks: readonly Hook[], kind: HookKind): string[] {
+  return [...new Set(hooks.filter((hook) => hook.kind === kind).map(({ name }) => name))];
+}
 
 /** The result of the import `failpoint` that makes the caller fail. Any other is a time to sleep, in ns. */
 export const failpointFails = -1;
@@ -97,10 +106,14 @@ const failpointComment =
 const labelComment = /(?<=^[ \t]*)\/\/ gofail: (\w+):/gm;
 const flagDefinition = /\bfs\.\w+\([^"]*"([a-z][a-z\d-]*)"/g;
 
-const pass = (site: string): string => `detcdFailpoint("${site}")`;
+/** Returns the Go statement that passes a failpoint. */
+export const pass = (site: string): string => `detcdFailpoint(${JSON.stringify(site)})`;
+
+/** Returns the name and the source of the file that a package with hooks needs. */
+export const supportFile = (name: string) => ['detcd_hooks.go', support.replace('NAME', name)] as const;
 
 /** Adds the hooks to etcd's server and to bbolt. */
-export const etcdHooks: GoPatch = {
+export const etcdHooks = {
   // Increase the number when a change to the code below changes the module.
   recipe: [1, support, [...backports, ...limits].flat().map(String)],
   appliesTo: (path) => /^go\.etcd\.io\/(?:etcd\/server\/|bbolt$)/.test(path),
@@ -125,10 +138,10 @@ export const etcdHooks: GoPatch = {
         for (const [, flag = ''] of source.matchAll(flagDefinition)) hooks.push({ kind: 'flag', name: flag });
       if (source !== original) files.set(file, source);
     }
-    if (files.size > 0) files.set('detcd_hooks.go', support.replace('NAME', name));
+    if (files.size > 0) files.set(...supportFile(name));
     return { files, hooks };
   },
-};
+} satisfies GoPatch;
 
 function withFailpoints(source: string, hooks: Hook[]): string {
   const edited = source.replaceAll(failpointComment, (_, site: string, type: string, comments: string) => {

@@ -13,7 +13,7 @@ import type { CrashMode } from '../../../world/disk/faults.ts';
 import type { CrashOutcome } from '../../../world/disk/power_loss.ts';
 import { memberConfigs } from '../builtin/member/process.ts';
 import { ArmedFailpoints } from '../state/failpoints.ts';
-import type { MemberMachine } from '../faults/context.ts';
+import { isChangedLine, type MemberMachine } from '../faults/context.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { ClusterState } from '../state/cluster_state.ts';
 import { Channel } from './channel.ts';
@@ -22,6 +22,7 @@ import type { Evidence } from './evidence.ts';
 import { describeFiring } from './failpoints.ts';
 import { failpointFails, injectedError } from './hooks.ts';
 import { parseLine, type UpstreamMember } from './member_log.ts';
+import type { Observations } from './observations.ts';
 
 /** The machine of a member or a spare. */
 export class UpstreamMachine extends ProcessMachine implements EtcdMachine, MemberMachine {
@@ -43,9 +44,17 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   private segmentsBeforeCrash: readonly string[] = [];
   private readonly clusterState: ClusterState;
   private readonly evidence: Evidence;
+  private readonly observations: Observations;
 
-  constructor(clusterState: ClusterState, number: number, evidence: Evidence, log: WrittenEntries) {
+  constructor(
+    clusterState: ClusterState,
+    number: number,
+    evidence: Evidence,
+    log: WrittenEntries,
+    observations: Observations,
+  ) {
     super(clusterState.world, number);
+    this.observations = observations;
     this.evidence = evidence;
     this.clusterState = clusterState;
     this.channel = new Channel(clusterState.world, number);
@@ -127,6 +136,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const { clusterState, number, failpoints } = this;
     const before = failpoints.fired.length;
     const failpoint = failpoints.reach(site);
+    if (isChangedLine(site)) this.observations.onLine(site, clusterState.scheduler.nowNs, failpoint !== null);
     if (site === 'beforeApplyOneEntryNormal' || site === 'beforeApplyOneConfChange')
       this.latest?.onApply(failpoint?.sleepNs ?? 0);
     if (site === 'compactAfterCommitBatch') this.database.compactedNs = clusterState.scheduler.nowNs;

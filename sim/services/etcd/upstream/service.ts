@@ -14,6 +14,7 @@ import { preemptionStrategies } from '../../../runtimes/go/preemption.ts';
 import { releaseGoProcesses } from '../../../runtimes/go/runtime.ts';
 import { type CheckResult, createViolation } from '../../../trace/violation.ts';
 import { type Script, until } from '../../../world/script.ts';
+import { changedLineStrategy } from '../cluster/failpoint_strategies.ts';
 import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
 import { invariantGuarantees, type InvariantName } from '../invariants/invariants.ts';
 import { type ArmedFailpoint, whyNoFailpoint } from '../faults/context.ts';
@@ -267,8 +268,13 @@ function createUpstreamInstance(
       const preempting = createNemesis(`preempt/${context.name}`);
       // A preempted member is never calm, and the checks of the API's deadlines need one that is.
       const isPreempted = hasOwnFaults === 'failpoints' ? preempting.random.chance(1, 3) : hasOwnFaults;
+      const lines = hasOwnFaults === false ? [] : (cluster.faultContext.changedLines?.() ?? []);
+      const lastFired = (member: number) => processes[member - 1]?.failpoints.fired.at(-1);
       return [
         ...(instance.strategies?.(createNemesis) ?? []),
+        ...(lines.length === 0
+          ? []
+          : [changedLineStrategy(context, createNemesis(`lines/${context.name}`), lines, lastFired)]),
         ...preemptionStrategies(preempting, isPreempted ? machines : []),
         {
           name: 'reset-in-partition',

@@ -1,10 +1,13 @@
 /** Finds and builds the version of upstream etcd that a user names. */
 import { existsSync, readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { UsageError } from '../../../base/usage_error.ts';
-import { buildGo, currentBuildHash, type GoBuild } from '../../../runtimes/go/build.ts';
+import { buildGo, currentBuildHash, type GoBuild, isReleased } from '../../../runtimes/go/build.ts';
 import { defineBuilds } from '../../../host/inputs.ts';
-import { etcdHooks } from './hooks.ts';
+import type { GoPatch } from '../../../runtimes/go/patch.ts';
+import type { Changes } from '../../../search/patch_results.ts';
+import { checkoutHooks } from './changed_lines.ts';
+import { etcdHooks, namesOf } from './hooks.ts';
 import { testedReleases } from './releases.ts';
 
 /** A version of etcd. */
@@ -20,7 +23,10 @@ export interface EtcdVersion {
 const serverModule = 'go.etcd.io/etcd/server/v3';
 const oldestMinor = 5;
 
-defineBuilds('patched', (program) => currentBuildHash(program, etcdHooks));
+/** By program: the patch of each checkout that this thread has built. */
+const checkoutPatches = new Map<string, GoPatch>();
+
+defineBuilds('patched', (program) => currentBuildHash(program, checkoutPatches.get(program) ?? etcdHooks));
 
 /** Resolves a release, a minor version or the path of a checkout. Throws UsageError. */
 export function findVersion(given: string): EtcdVersion {
@@ -47,5 +53,17 @@ function readCheckout(path: string): readonly [program: string, version: string]
 
 /** Builds a version with the user's Go, unless the build is cached. Throws UsageError. */
 export function buildEtcd(given: string): GoBuild {
-  return buildGo(findVersion(given).program, etcdHooks);
+  const { program } = findVersion(given);
+  if (isReleased(program)) return buildGo(program, etcdHooks);
+  const createPatch = (): GoPatch => checkoutHooks(dirname(program), readCheckout(given)[1]);
+  return buildGo(program, checkoutPatches.getOrInsertComputed(program, createPatch));
+}
+
+/** Builds a version, and returns how it differs from its base. A release has no base. Throws UsageError. */
+export function changesOf(given: string): Changes | undefined {
+  const { hooks } = buildEtcd(given);
+  const [base] = namesOf(hooks, 'base');
+  if (base === undefined) return undefined;
+  const [lines, declarations] = [namesOf(hooks, 'line'), namesOf(hooks, 'declaration')];
+  return { base, lines, declarations, uncompared: namesOf(hooks, 'uncompared') };
 }

@@ -524,7 +524,7 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       call('range', { key: 'a' }, 'responseTooLarge'),
     ],
     'only an empty alarm is not given': [
-      [{}, noSpace].map((alarm) => call('alarm', { action: 'ACTIVATE', ...alarm }, 'alarmNotGiven')) as [
+      [{}, noSpace].map((which) => call('alarm', { action: 'ACTIVATE', ...which }, 'alarmNotGiven')) as [
         Step,
         Step,
       ],

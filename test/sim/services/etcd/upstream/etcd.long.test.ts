@@ -231,6 +231,19 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(out).toMatch(/ (n\d) +installs the leader's snapshot[^]* \1 +serves watch/);
   });
 
+  it('compares a checkout with its release, and counts its changed lines', () => {
+    const folder = project({});
+    const edits: [RegExp, string][] = [[/(?<=DbSizeInUse: +)ms\.bg\.Backend\(\)\.SizeInUse\(\)/, '1']];
+    const file = 'server/etcdserver/api/v3rpc/maintenance.go';
+    writeCheckout('v3.6.18', { file, edits }, join(folder, 'etcd'));
+    const flags = '--seeds 3 --duration 2s --jobs 1 --etcd ./etcd --against v3.6.18 --json';
+    const report = JSON.parse(detcdIn(folder, 'swarm', 'whole-api-alone', ...flags.split(' ')).out);
+    expect(report).toMatchObject({
+      changes: { base: 'v3.6.18', lines: [{ line: `${file}:261`, runs: 3 }] },
+      comparison: { differences: [{ kind: 'status', field: 'dbSizeInUse', found: '1' }] },
+    });
+  });
+
   it('sleeps, fails and crashes at failpoints, and takes a limit without a flag', () => {
     const results: (string | number)[] = [];
     const scenario: EtcdScenario = {
