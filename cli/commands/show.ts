@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { reportIn, traceFileName } from '../../sim/files/run_files.ts';
-import { replayCommand } from '../../sim/report/command_lines.ts';
+import { causeRows, replayCommand } from '../../sim/report/command_lines.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatRow, styleFor } from '../../sim/report/format.ts';
 import { reportJson, swarmExitCode } from '../../sim/report/swarm_report.ts';
@@ -36,7 +36,8 @@ export function defineShow(command: CliCommand): void {
       all shards and checks the goals across them.
 
       With a QUESTION, prints a run's logs or calls, or replays it to read a file, a database, a variable each
-      time that a line runs, or Go's stacks (docs/how-to/debug-a-failure.md).`,
+      time that a line runs, or Go's stacks (docs/how-to/debug-a-failure.md). \`cause\` runs the experiments
+      that a test has deferred.`,
     )
     .argument('[RUN|SWARM]', `${runHelp}, or a swarm's folder or results file`)
     .argument('[QUESTION...]', forms.join('\n'))
@@ -92,6 +93,7 @@ function showRun({ path, file, scenario }: SavedRun, { json, verbose }: ShowFlag
   // A swarm explains only its first failure.
   if (info.verdict.violations.length > 0 && info.explanation === undefined)
     footer.push(formatRow('explain', `npx detcd shrink ${shellQuote(path)}`));
+  footer.push(...causeRows(info, path));
   if (json) printJson({ ...runJson(file), files: { trace: path }, reproduce });
   else print(formatRunReport(file, { verbose, footer }, styleFor(process.stdout)));
   return runExitCode(info.verdict);

@@ -59,7 +59,7 @@ export const storedFormats = {
     version: 5,
     reader: 'parseResults',
   },
-  link: { noun: msg('format/link', 'share link'), oldest: 1, version: 2, reader: 'specOfLink' },
+  link: { noun: msg('format/link', 'share link'), oldest: 1, version: 3, reader: 'specOfLink' },
   /** etcd's own format, whose version is a release of etcd. The server compares it with `ownRelease`. */
   dataDirectory: {
     noun: msg('format/data-directory', 'data directory'),

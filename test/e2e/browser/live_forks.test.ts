@@ -57,7 +57,7 @@ describePage('live runs and forks', (stage) => {
     const whole = await shownDigest(page);
 
     // The URL now links to the run, and the CLI replays it with the same digest.
-    expect(new URL(page.url()).hash).toMatch(/^#v=2&build=.*&iv=[\w-]+&digest=/);
+    expect(new URL(page.url()).hash).toMatch(/^#v=3&build=.*&iv=[\w-]+&digest=/);
     await page.keyboard.press('r');
     const trace = await save(page, 'Save the trace');
     const replayed = detcdHere('replay', trace, '--json');
