@@ -43,7 +43,8 @@ export function receivedIn({ exchanges, watchMessages }: Observations): Received
       return { key, kind, member, request: text, isWrite: isLogged(request), callNs, returnNs, response };
     }),
     ...watchMessages.map(({ stream, member, atNs, watch }) => ({
-      key: numbered(`stream ${stream} ${member}`),
+      // A member serves a stream's watches in the order of a map, which any allocation can change.
+      key: numbered(`stream ${stream} ${member} ${watch.created ? 'created' : watch.watch_id}`),
       kind: 'watch',
       member,
       request: `watch ${watch.watch_id}`,

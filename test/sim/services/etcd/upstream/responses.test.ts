@@ -77,3 +77,21 @@ it('stops at the first fault that only one run has', () => {
     compare([first, call('range', 10, { count: 1 })], [first, call('range', 10, { count: 0 })], 11),
   ).toEqual([1]);
 });
+
+it('compares the messages of each watch, in whichever order a stream has its watches', () => {
+  const received = (...messages: [id: number, revision: number][]) =>
+    receivedIn({
+      exchanges: [],
+      watchMessages: messages.map(([watch_id, revision]) => ({
+        stream: 1,
+        member: 1,
+        atNs: 5,
+        watch: { watch_id, revision },
+      })),
+    } as unknown as Observations);
+  const fields = (...messages: [number, number][]): string[] =>
+    compareResponses(received([1, 7], [3, 8]), received(...messages), Infinity).differences.map(
+      ({ field }) => field,
+    );
+  expect([fields([3, 8], [1, 7]), fields([3, 7], [1, 7])]).toEqual([[], ['revision']]);
+});
