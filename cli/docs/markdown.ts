@@ -87,7 +87,10 @@ function definitionsIn(token: Token): string[] {
     : [];
 }
 
-/** Splits a document at its headings. A reference's members and flags, and the glossary's terms, are passages too. */
+/**
+ * Splits a document at its headings. A reference's members and flags, and the glossary's terms, are passages
+ * too.
+ */
 export function passagesOf(markdown: string, isReference = false): Passage[] {
   const anchorOf = uniqueAnchors();
   const passages: { -readonly [Key in keyof Passage]: Passage[Key] }[] = [];

@@ -1,4 +1,6 @@
-/** Resolves the names of etcd's injectable bugs. A name is an id or a code, as `detcd etcd bugs` lists them. */
+/**
+ * Resolves the names of etcd's injectable bugs. A name is an id or a code, as `detcd etcd bugs` lists them.
+ */
 import type { InjectedBug } from '../../scenarios/bugs/injected_bug.ts';
 import { injectedBugs, missingBugs } from '../../scenarios/bugs/registry.ts';
 import { hintFor } from '../../sim/base/near_name.ts';

@@ -108,8 +108,8 @@ interface LocalActionBase extends ActionBase, Pick<LocalStep, 'text' | 'fields'>
 }
 
 /**
- * An action on one machine or client. A `summary` is the start of the program's own text. A sync has a `start`
- * if it does not cover a change that came before its completion.
+ * An action on one machine or client. A `summary` is the start of the program's own text. A sync has a
+ * `start` if it does not cover a change that came before its completion.
  */
 export type LocalAction = LocalActionBase &
   Readonly<

@@ -2,8 +2,8 @@
  * The checks of a run that take further runs: determinism, leaks, and the hint at module state.
  *
  * A run must be a function of its seed. So every entry point repeats the first pass of each scenario, and a
- * search also each failure that it reports. A run that does not recur says nothing about the program. It shows that state leaks from
- * one run to the next.
+ * search also each failure that it reports. A run that does not recur says nothing about the program. It
+ * shows that state leaks from one run to the next.
  */
 import { msg, verbatim } from '../base/message.ts';
 import { noSpin } from '../run/machines/spin.ts';

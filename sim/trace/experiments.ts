@@ -74,7 +74,10 @@ export interface NeededLoss {
   readonly machine: string;
   /** The file's path, with its leading slash. */
   readonly path: string;
-  /** The first write during `sync`, or else the last one, or the change to the name. Absent if the trace does not have it. */
+  /**
+   * The first write during `sync`, or else the last one, or the change to the name. Absent if the trace does
+   * not have it.
+   */
   readonly change?: CitedStep;
   /** The last completed sync of the file, or for a name of its directory. Absent if there was none. */
   readonly sync?: CitedStep;

@@ -182,7 +182,10 @@ export interface ConnectionTap {
   onRead(bytes: Uint8Array): void;
   /** The process has closed the socket, or has ended. */
   onClose(): void;
-  /** Whether the process is not to learn yet that its peer or a fault has ended the connection (default false). */
+  /**
+   * Whether the process is not to learn yet that its peer or a fault has ended the connection (default
+   * false).
+   */
   hidesClose?(isByFault: boolean): boolean;
   /** Names the write to a database that the process has just sent, if any. Its values are left out. */
   nameWrite?(): string | undefined;

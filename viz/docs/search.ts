@@ -235,7 +235,9 @@ function excerptOf(text: string, stems: readonly string[]): string[] {
   return pieces;
 }
 
-/** Describes a search without hits. A reader who wrote in another script learns that the docs are in English. */
+/**
+ * Describes a search without hits. A reader who wrote in another script learns that the docs are in English.
+ */
 export function describeNoHits(query: string): string {
   if (/\p{Script=Han}/u.test(query))
     return '文档只有英文版，请用英文搜索，例如 install。The docs are in English.';

@@ -18,9 +18,9 @@ export class CallDialog {
   private waitsForResponse = true;
 
   /**
-   * Opens the dialog. `members` has each member's label. `when` is a label such as "At 3.2 s". `isPaused` means that the request goes to a
-   * live run that is paused on its timeline. The dialog then also offers to advance that run
-   * until the response arrives.
+   * Opens the dialog. `members` has each member's label. `when` is a label such as "At 3.2 s". `isPaused`
+   * means that the request goes to a live run that is paused on its timeline. The dialog then also offers to
+   * advance that run until the response arrives.
    */
   open(
     start: CallStart,

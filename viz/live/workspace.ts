@@ -162,7 +162,10 @@ export class Workspace {
     this.mismatch = null;
   }
 
-  /** Keeps the tree if it has forks, and closes the live run. A live fork joins the tree as far as it has come. */
+  /**
+   * Keeps the tree if it has forks, and closes the live run. A live fork joins the tree as far as it has
+   * come.
+   */
   private shelve(): void {
     const { branches, underway } = this;
     this.underway = null;

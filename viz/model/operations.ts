@@ -291,10 +291,15 @@ export function keysIn(text: string): string[] {
 
 const getKind = operationKindNames.indexOf('get');
 
-/** Whether a request is a get that the trace records as a range, because it has options such as `serializable`. */
+/**
+ * Whether a request is a get that the trace records as a range, because it has options such as
+ * `serializable`.
+ */
 const isRangeOfOneKey = ({ kind, rangeEnd }: Fields): boolean => kind === 'range' && rangeEnd === undefined;
 
-/** Returns the value that such a get has read, null if the key is absent, or undefined if the trace lacks it. */
+/**
+ * Returns the value that such a get has read, null if the key is absent, or undefined if the trace lacks it.
+ */
 function valueRead(request: Fields, { description, count }: Fields): string | null | undefined {
   if (!isRangeOfOneKey(request) || typeof description !== 'string') return undefined;
   // The trace has the value only in the description, which is part of the digest.

@@ -1,4 +1,7 @@
-/** Lists the findings of all subjects. One cause is one finding, as in the terminal, whichever subjects it failed. */
+/**
+ * Lists the findings of all subjects. One cause is one finding, as in the terminal, whichever subjects it
+ * failed.
+ */
 import { sum } from 'd3';
 import type { RunFinding, SubjectResults, SubjectTally } from '../../sim/trace/summary/results.ts';
 

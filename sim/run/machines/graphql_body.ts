@@ -4,7 +4,9 @@ import { graphQlStart, hasGraphQlErrors } from '../../trace/summary/served.ts';
 
 type Decompress = (bytes: Uint8Array) => Uint8Array;
 
-/** The functions of `node:zlib`, by content coding. Only Node and Go programs need them, so no browser does. */
+/**
+ * The functions of `node:zlib`, by content coding. Only Node and Go programs need them, so no browser does.
+ */
 const decompressors = new Map([
   ['gzip', 'gunzipSync'],
   ['deflate', 'inflateSync'],

@@ -28,8 +28,8 @@ export interface ReceivedRequest extends RequestLine {
 /** Follows one request. */
 export interface RequestFollower {
   /**
-   * Is called when the client gives up, or a fault ends its connection. Returns whether the server is to go on
-   * as if the client waited.
+   * Is called when the client gives up, or a fault ends its connection. Returns whether the server is to go
+   * on as if the client waited.
    */
   keepsWaiting(isByFault: boolean): boolean;
   onEnd(hasResponse: boolean): void;

@@ -1,6 +1,6 @@
 /**
- * Notices async code in a scenario's own functions, as in `items.forEach(async (item) => assert(item))`. A run
- * is one synchronous call, so nothing awaits such code, and its assertions fail only after the verdict.
+ * Notices async code in a scenario's own functions, as in `items.forEach(async (item) => assert(item))`. A
+ * run is one synchronous call, so nothing awaits such code, and its assertions fail only after the verdict.
  */
 import { UsageError } from '../../base/usage_error.ts';
 import { isGuardedCode } from '../../world/guard.ts';

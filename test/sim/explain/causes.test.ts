@@ -16,6 +16,7 @@ import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { formatSummary } from '../../../sim/report/summary_text.ts';
 import { runScenario } from '../../../sim/run/run.ts';
+import type { Client } from '../../../sim/run/workload/clients.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import { describeControl } from '../../../sim/trace/summary/control_text.ts';
 import { describeExperiments } from '../../../sim/trace/summary/experiments_text.ts';
@@ -97,7 +98,7 @@ describe('a race at start-up', () => {
       nemesis: { faults: ['pause'] },
       clients: 1,
       durationMs: 2000,
-      *workload(client) {
+      *workload(client: Client) {
         for (;;) {
           yield* client.sleep(100);
           yield* client.request(2, 'order');

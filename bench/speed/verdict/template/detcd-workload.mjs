@@ -5,7 +5,7 @@ import { test } from 'node:test';
 
 const origin = 'http://localhost:3000';
 
-test('what is written can be read', async () => {
+void test('what is written can be read', async () => {
   const name = randomUUID();
   const created = await call('POST', '/notes', { name });
   const found = await call('GET', `/notes/${created.body.id}`);

@@ -1,8 +1,8 @@
 /**
- * The `Response` that the shortcut of a workload's `fetch` returns (worker/workload_fetch.ts). A process's own
- * class takes a dozen modules of undici, which each round of `tests()` would load again. Those modules keep
- * no state for a response that is constructed directly. So the processes share one instance of them, unless
- * their code names a class of undici, and could then tell the two apart.
+ * The `Response` that the shortcut of a workload's `fetch` returns (worker/workload_fetch.ts). A process's
+ * own class takes a dozen modules of undici, which each round of `tests()` would load again. Those modules
+ * keep no state for a response that is constructed directly. So the processes share one instance of them,
+ * unless their code names a class of undici, and could then tell the two apart.
  */
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';

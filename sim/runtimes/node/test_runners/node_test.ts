@@ -26,7 +26,9 @@ type Classes = Readonly<Record<'Test' | 'Suite', new () => object>>;
 
 /** The modules of which the runner must use the process's instance. */
 const simulatedModules = ['timers', 'timers/promises', 'async_hooks'];
-/** Like those, but the runner takes only functions from them, and rarely calls one. They load on that call. */
+/**
+ * Like those, but the runner takes only functions from them, and rarely calls one. They load on that call.
+ */
 const lazyModules = ['fs', 'os'];
 
 /** Returns a process's runner. Use it through `process.own`. */

@@ -696,7 +696,9 @@ class WatchReader {
     );
   }
 
-  /** Checks the other fields of a previous pair that has the value and the revision of the change `before`. */
+  /**
+   * Checks the other fields of a previous pair that has the value and the revision of the change `before`.
+   */
   private previousFields(event: WatchEvent, before: number, changes: Changes, shown: Pair): void {
     const fields = [
       ['lease', changes.lease[before]],

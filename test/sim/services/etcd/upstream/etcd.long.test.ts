@@ -46,10 +46,9 @@ describe.runIf(hasGo)('upstream etcd', () => {
   it("gives a property the built-in etcd's deadline, whatever timers the members set", () => {
     const scenario = loader.load('lease-holders');
     const stuck = { ...scenario, eventually: { never: () => false } };
-    const [builtIn, upstream] = [{}, { etcd: '3.6' }].map(
-      (edits) =>
-        runScenario({ scenario: stuck, seed: '1', members: 1, clients: 1, durationMs: 1000, ...edits }).info,
-    );
+    const runOn = (edits: { etcd?: string }) =>
+      runScenario({ scenario: stuck, seed: '1', members: 1, clients: 1, durationMs: 1000, ...edits }).info;
+    const [builtIn, upstream] = [runOn({}), runOn({ etcd: '3.6' })];
     for (const info of [builtIn, upstream]) expect(violatedIn(info)).toEqual(['eventually/never']);
     expect(upstream.summary.virtualNs).toBeLessThan(2 * builtIn.summary.virtualNs);
   });
