@@ -77,12 +77,9 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
 function rejectDroppedConditions(file: string, { check, always = {} }: Scenario): void {
   const invariants = Object.entries(always).map(([name, holds]) => ({ path: ['always', name], holds }));
   for (const { path, holds } of [{ path: ['check'], holds: check }, ...invariants]) {
-    const condition = holds && findDroppedCondition(file, holds);
-    if (condition !== undefined)
-      throw new UsageError(
-        `${findField(file, path)}: \`${path.join('.')}\` drops the result of \`${condition}\`, so that checks nothing. Return it, or assert it.`,
-        path,
-      );
+    const problem = holds && findDroppedCondition(file, holds);
+    if (problem !== undefined)
+      throw new UsageError(`${findField(file, path)}: \`${path.join('.')}\` ${problem}`, path);
   }
 }
 
@@ -130,14 +127,8 @@ function guardModel(file: string, given: HistoryModel): HistoryModel {
     ...model,
     step(...args) {
       const state: unknown = model.step(...args);
-      // undefined and false are valid states only if the initial state has that type, or an operation stored
-      // false.
       const isMissing = state === undefined && model.initial !== undefined;
-      const isVerdict =
-        state === false &&
-        typeof model.initial !== 'boolean' &&
-        !/\bfalse\b/.test(inspect(args, { depth: null }));
-      if (!isMissing && !isVerdict && !discardPromise(state)) return state;
+      if (!isMissing && !isVerdict(state, model.initial, args) && !discardPromise(state)) return state;
       const path = ['model', 'step'];
       throw new UsageError(
         `${findField(file, path)}: expected \`model.step\` to return the next state, or \`impossible\`, found ${describeValue(state)}.`,
@@ -145,6 +136,17 @@ function guardModel(file: string, given: HistoryModel): HistoryModel {
       );
     },
   };
+}
+
+/**
+ * Whether a step has returned another checker's form of `impossible`: false, `[false, state]` or the word.
+ * Each is a valid state if the initial state has that form, or if an operation has stored it.
+ */
+function isVerdict(state: unknown, initial: unknown, args: readonly unknown[]): boolean {
+  const isPair = Array.isArray(state) && state.length === 2 && !Array.isArray(initial);
+  const verdict: unknown = isPair ? state[0] : state;
+  const mayBe = verdict === 'impossible' || (verdict === false && typeof initial !== 'boolean');
+  return mayBe && !new RegExp(`\\b${verdict}\\b`).test(inspect(args, { depth: null }));
 }
 
 /**

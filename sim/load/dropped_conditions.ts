@@ -18,13 +18,47 @@ const predicates: ReadonlySet<unknown> = new Set([
 ]);
 const assertionName = /^(?:assert|expect|should$|none$|unique$)/;
 
-/** Returns the source text of the first condition that the function drops. `file` may define its helpers. */
+/**
+ * Describes the first condition whose failure the function would lose, with the fix, as the rest of a
+ * sentence about the function. `file` may define its helpers.
+ */
 export function findDroppedCondition(file: string, property: (state: never) => unknown): string | undefined {
-  const { nodes, text } = SyntaxTree.ofFunction(property);
-  const dropped = nodes
+  const tree = SyntaxTree.ofFunction(property);
+  const quote = ({ start, end }: Node): string =>
+    `\`${tree.text.slice(start ?? 0, end ?? 0).replaceAll(/\s+/g, ' ')}\``;
+  if (tree.nodes.some(isConsoleAssert))
+    return 'calls `console.assert`, which only prints. Return the condition, or use `assert` of node:assert.';
+  const dropped = tree.nodes
     .flatMap((node) => (node.type === 'ExpressionStatement' ? node.expression : []))
     .find((node) => isCondition(node) || dropsResults(node) || callsPredicate(file, node));
-  return dropped && text.slice(dropped.start ?? 0, dropped.end ?? 0).replaceAll(/\s+/g, ' ');
+  if (dropped)
+    return `drops the result of ${quote(dropped)}, so that checks nothing. Return it, or assert it.`;
+  const optional = ownResultsOf(tree).find(isOptionalCondition);
+  return (
+    optional &&
+    `returns ${quote(optional)}, which is undefined if a value is missing, and that passes. Add \`?? false\` or \`?? true\`.`
+  );
+}
+
+function isConsoleAssert(node: Node): boolean {
+  return node.type === 'MemberExpression' && nameOf(node.object) === 'console' && keyOf(node) === 'assert';
+}
+
+/** Returns the expressions that a function returns, without those of its inner functions. */
+function ownResultsOf(tree: SyntaxTree): Node[] {
+  const isFunction = (node: Node): boolean => 'generator' in node;
+  const own = tree.nodes.find(isFunction);
+  return tree.nodes.flatMap((node) => {
+    if (node === own && node.type === 'ArrowFunctionExpression') return node.body;
+    const isOwn = node.type === 'ReturnStatement' && tree.ancestorsOf(node).find(isFunction) === own;
+    return (isOwn && node.argument) || [];
+  });
+}
+
+/** Whether an expression ends in a question such as `response?.includes(id)`. */
+function isOptionalCondition(node: Node): boolean {
+  if (node.type === 'LogicalExpression') return isOptionalCondition(node.right);
+  return node.type === 'OptionalCallExpression' && predicates.has(keyOf(node.callee)) && !mayAssert(node);
 }
 
 /** Whether an expression is there for its value: a truth value, or the message of a failure. */

@@ -7,7 +7,7 @@
  * A subject says how a property was violated, such as `duplicate`. `about(subject).msg(id, ...)` creates a
  * message that has one.
  */
-import { UsageError } from '../../base/input.ts';
+import { describeValue, UsageError } from '../../base/input.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { isMessage, messageOf, msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { logLineDetail, type PropertyReport, type ViolationContext } from '../../trace/violation.ts';
@@ -62,6 +62,8 @@ export function unique(records: readonly LogRecord[], field: string): void;
 export function unique(values: readonly unknown[]): void;
 /** Throws if two items, or their values in `field`, are equal. The error's finding cites them. */
 export function unique(items: readonly unknown[], field?: string): void {
+  if (!Array.isArray(items))
+    throw new UsageError(`unique(): expected an array, found ${describeValue(items)}.`);
   if (isOnlyNew(items))
     throw new UsageError(
       'unique() was given a list that was read with `onlyNew`, so it would miss a duplicate of an earlier item. Remove `onlyNew`.',
@@ -138,6 +140,8 @@ function comparedPrefixOf(items: readonly unknown[], field: string | undefined):
 export function none(items: object | string | null): void {
   // `file()` gives null for a missing file, which counts as empty.
   const value = items ?? '';
+  if (typeof value !== 'string' && typeof value !== 'object')
+    throw new UsageError(`none(): expected the items that must not exist, found ${describeValue(value)}.`);
   if (isEmptyData(value)) {
     currentAssertions()?.expectedEmpty.push(value);
     return;

@@ -108,7 +108,17 @@ describe('a property that returns nothing', () => {
   });
 
   it.each([
+    ['console.assert(a === 0);', /`check` calls `console\.assert`, which only prints/],
+    ["return a.at(-1)?.response?.startsWith('a');", /`check` returns `a.*`, which is undefined if/],
+    ['return a.length > 0 && a[0].ids?.includes(1);', /Add `\?\? false` or `\?\? true`/],
+  ])('is a usage error if a false condition would pass: %s', (body, message) => {
+    expect(load(body)).toThrow(message);
+  });
+
+  it.each([
     "'use strict'; return a === 0;",
+    "return a?.startsWith('a') ?? false;",
+    'return none(a.filter((each) => { return each.ids?.includes(1); }));',
     'expect(a).includes(1); expect(a).to.be.true;',
     'a.length > 0 && none(a);',
     'a.every((each) => assert(each.ok));',
@@ -126,6 +136,33 @@ describe('a property that returns nothing', () => {
     };
     expect(run(withProperty({ check })).passed).toBe(true);
   });
+});
+
+describe("a model's step", { tags: 'slow' }, () => {
+  const runWith = (initial: unknown, next: unknown) => () =>
+    run(withProperty({ model: { initial, step: () => next } })).passed;
+
+  it.each([[false], ['impossible'], [[false, 0]]])('is a usage error if it returns %j', (verdict) => {
+    expect(runWith(0, verdict)).toThrow(/expected `model\.step` to return the next state, or `impossible`/);
+  });
+
+  it.each([
+    [true, false],
+    ['impossible', 'impossible'],
+    [
+      [true, 0],
+      [false, 0],
+    ],
+  ])('may go from %j to %j', (initial, next) => {
+    expect(runWith(initial, next)()).toBe(true);
+  });
+});
+
+it('unique() and none() name an argument that is no collection', () => {
+  expect(() => unique([1].values() as never)).toThrow(/^unique\(\): expected an array/);
+  expect(() => none(false as never)).toThrow(
+    /^none\(\): expected the items that must not exist, found false/,
+  );
 });
 
 describe('async code in a scenario', { tags: 'slow' }, () => {
