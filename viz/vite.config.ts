@@ -199,7 +199,8 @@ const docs: UserConfig = {
 
 /**
  * A Vite plugin that adds the types of the element. api.ts has only declarations, so it is copied as it is.
- * detcd-run.js is passed on by itself, so it carries the licences of its code.
+ * detcd-run.js is passed on by itself, so it carries the licences of its code. A browser decodes it in the
+ * page's encoding, so it has only ASCII. The minifier's option for that would spare tagged templates.
  */
 const elementFiles: Plugin = {
   name: 'detcd-element-files',
@@ -207,7 +208,10 @@ const elementFiles: Plugin = {
     order: 'post',
     handler(_, { 'detcd-run.js': script, 'LICENSES.md': licenses }) {
       if (script?.type === 'chunk' && licenses?.type === 'asset')
-        script.code += `/*\n${String(licenses.source).replaceAll('*/', '*')}*/\n`;
+        script.code = `${script.code}/*\n${String(licenses.source).replaceAll('*/', '*')}*/\n`.replaceAll(
+          /[\u0080-\uffff]/g,
+          (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+        );
       const source = readFileSync(new URL('element/api.ts', import.meta.url));
       this.emitFile({ type: 'asset', fileName: 'element.d.ts', source });
     },

@@ -12,7 +12,7 @@ const questions: Record<ExperimentName, StructuredMessage> = {
 const reasons: Record<MissingResult, StructuredMessage> = {
   deferred: msg('experiment/deferred', 'Not tried to the end yet.'),
   outOfBudget: msg('experiment/out-of-budget', 'No result within the most replays that it gets.'),
-  inconclusive: msg('experiment/inconclusive', 'No answer passed all its controls.'),
+  inconclusive: msg('experiment/inconclusive', 'The replays found no answer that held up.'),
   notForced: msg(
     'experiment/not-forced',
     'Not tried: it needs a process of its own, which could not repeat the failure or kept dying.',

@@ -159,6 +159,10 @@ describePage('<detcd-run>', (viewer) => {
     expect(scaled).toBe(plain);
   });
 
+  it('has a script that means the same in every encoding of a page', () => {
+    expect(readFileSync(join(built, '../element/detcd-run.js'), 'utf8')).not.toMatch(/[^\p{ASCII}]/u);
+  });
+
   it('has no violation of WCAG', async () => {
     const views = ['timeline', 'stage', 'steps'].map((view) =>
       figure(`src="failed.detcd" view="${view}" time="2s"`),
