@@ -45,13 +45,26 @@ export function hasGraphQlErrors(body: unknown): boolean {
   );
 }
 
+/** Whether a value, as JSON text or parsed, has a false `ok` or `success` at its top level. */
+function declaresRejection(value: unknown): boolean {
+  if (typeof value === 'string') {
+    try {
+      return /^\s*\{/.test(value) && value.includes('false') && declaresRejection(JSON.parse(value));
+    } catch {
+      return false;
+    }
+  }
+  const { ok, success } = Object(value) as Record<string, unknown>;
+  return ok === false || success === false;
+}
+
 /** Classifies a response. `status` is that of the HTTP response from which it was made. */
 export function dispositionOf(response: unknown, status = httpStatusOf(response) ?? 0): Disposition {
   if (status >= 500 || status === 408 || status === 429) return 'errored';
-  const { error, err, ok, success, body = response } = Object(response) as Record<string, unknown>;
+  const { error, err, body = response } = Object(response) as Record<string, unknown>;
   // Under a status of success, `error` may be data, such as the result of a job.
   if (error || err) return status === 0 ? 'errored' : 'rejected';
-  const isRejected = status >= 400 || ok === false || success === false || hasGraphQlErrors(body);
+  const isRejected = status >= 400 || [response, body].some(declaresRejection) || hasGraphQlErrors(body);
   return isRejected ? 'rejected' : 'succeeded';
 }
 
