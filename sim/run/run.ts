@@ -36,7 +36,7 @@ import { describeSoFar } from './phases/description.ts';
 import type { FaultInjector } from './machines/fault_injector.ts';
 import type { VirtualMachine } from './machines/machine.ts';
 import { endingAtSpin } from './machines/spin.ts';
-import { type BaselineFinder, type RunningService, RunParts } from './phases/parts.ts';
+import { type BaselineChanges, type BaselineFinder, type RunningService, RunParts } from './phases/parts.ts';
 import { bootServices } from './phases/boot.ts';
 import { checkRun, summarizeBaseline } from './phases/checks.ts';
 import { runFaults, sliceNs, startFaults, startFirstBootFaults, surveySites } from './phases/faults.ts';
@@ -89,7 +89,7 @@ export function runToEnd(run: Run, request: RunRequest, onProgress?: ProgressLis
  */
 export function openRun(request: RunRequest): Run {
   const { scenario, failure, capture, console } = request;
-  const baselineFor: BaselineFinder = (user, leftOutTests) => baselineOf(request, user, leftOutTests);
+  const baselineFor: BaselineFinder = (user, changes) => baselineOf(request, user, changes);
   const baseline = replacementOf(request);
   if (baseline === undefined) return startRun(withSingleFault(request), baselineFor);
   const shown = { failure: failure ?? baseline.failure, console, ...(capture && { capture }) };
@@ -355,12 +355,12 @@ function startRun(request: RunRequest, baselineFor: BaselineFinder, changes?: ob
 export function baselineOf(
   request: RunRequest,
   user?: World,
-  leftOutTests?: RunRequest['leftOutTests'],
+  changes?: BaselineChanges,
 ): Baseline | undefined {
   const inputs = {
     scenario: request.scenario,
     ...baselineInputsOf(request),
-    ...(leftOutTests && { leftOutTests }),
+    ...changes,
   };
   const simulate = () => {
     const run = startRun(inputs, () => undefined, withoutProperties);

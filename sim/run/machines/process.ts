@@ -67,6 +67,8 @@ export interface Runtime<Running extends Process = Process> {
 
 /** The handlers of a running process, which the world calls. */
 export interface Process {
+  /** Whether it is still starting, if its runtime can tell (default false). */
+  readonly isBooting?: boolean;
   /** A datagram from the machine `from`. It may be late, duplicated or out of order. */
   onMessage?(message: unknown, from: number): unknown;
   /**

@@ -66,6 +66,8 @@ export interface SupervisedProcess {
   readonly name: string;
   /** Null unless it is running. */
   readonly host: ProcessHost | null;
+  /** Null unless it is running. */
+  readonly process: Process | null;
   /** That of its current or last start, if that has a condition. */
   readonly readiness: Readiness | undefined;
   /** Whether it has exited and will not be restarted. */

@@ -9,9 +9,11 @@
  *     200 503 200 200    a long run without a success         a success
  *
  * A single abnormal outcome after ten normal ones is ignored, because the baseline may have missed a rare
- * one. That excuses any number of rejections, but only one error. Any other is a failure, after which the
- * kind needs ten normal outcomes in a row. It also needs as many as it had in the short series between its
- * failures, or a kind that fails at random would pass on its first lucky series.
+ * one. That excuses only one error, and only a few rejections that nothing explains
+ * (unexplained_rejections.ts). To see whether such an outcome recurs, the run goes on for three times the
+ * operations that led up to it. Any other abnormal outcome is a failure, after which the kind needs ten
+ * normal outcomes in a row. It also needs as many as it had in the short series between its failures, or a
+ * kind that fails at random would pass on its first lucky series.
  *
  * Only an operation that starts after the deadline, or that hangs for that long, is a violation. So neither a
  * workload that sleeps nor a shrinker that removes operations can cause one.
@@ -31,6 +33,7 @@ import type { Attempt } from '../workload/attempt.ts';
 import type { ScriptClients } from '../workload/clients.ts';
 import type { World } from '../world/world.ts';
 import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
+import { contradictsEarlierRead } from './unexplained_rejections.ts';
 
 const servesAgain: Property = {
   id: 'workload/serves-again',
@@ -63,6 +66,10 @@ export interface NormalOutcomes {
 export const streakMax = 10;
 /** A kind that is drawn at random is absent for this many of its intervals in fewer than 1 of 100 runs. */
 const missedIntervalsMax = 5;
+/** After a rare failure, a kind needs this many times the operations from the healing to that failure. */
+const recurrenceFactor = 3;
+/** More than this many would hardly be absent from the longer baseline by chance. */
+const unexplainedRejectionsMax = 4;
 const outcomeCharsMax = 160;
 /** The demand on a kind that no baseline describes. */
 const servedAtTimes: NormalOutcomes = {
@@ -133,6 +140,8 @@ export class OperationGoals {
   readonly endedSince = new Map<string, number>();
   /** Whether the run is compared with a baseline. */
   readonly hasBaseline: boolean;
+  /** Returns a much longer baseline that has passed, if there is one. Call it only between two events. */
+  readonly findLongBaseline: () => NormalService | undefined;
   hasWorkloadEnded = false;
 
   constructor(
@@ -141,8 +150,10 @@ export class OperationGoals {
     clients: ScriptClients,
     baseline: NormalService | undefined,
     operationKind: Scenario['operationKind'],
+    findLongBaseline: () => NormalService | undefined,
   ) {
     this.world = world;
+    this.findLongBaseline = findLongBaseline;
     this.recovery = recovery;
     this.clients = clients;
     this.hasBaseline = baseline !== undefined;
@@ -200,6 +211,13 @@ class KindGoal implements LastingGoal {
   private shortfalls = 0;
   /** The errors that have each ended a series of ten or more normal operations. */
   private rareErrors = 0;
+  private unexplainedRejections = 0;
+  /** The rejections that the longer baseline has yet to explain, each with `count` at its end. */
+  private readonly suspects: { readonly attempt: Attempt; readonly count: number }[] = [];
+  /** Its operations since the healing. */
+  private count = 0;
+  /** The value of `count` at its last rare error or unexplained rejection. */
+  private countAtRare = 0;
   /** The value of `all.count` after its last operation. */
   private countAtLast = 0;
   /** The number of all operations from one of this kind to the next. */
@@ -225,13 +243,19 @@ class KindGoal implements LastingGoal {
   add(attempt: Attempt): void {
     const { worst, usual, shortfallsMax } = this.normal;
     const rank = rankOf(attempt);
+    const { clients, world } = this.all;
+    this.count++;
     this.countAtLast = this.all.count;
     this.shortfalls = rank < usual ? this.shortfalls + 1 : 0;
     if (rank < worst || this.shortfalls >= shortfallsMax) {
       if (this.normalInRow < streakMax) {
         this.failures.push(attempt);
         this.normalBefore += this.normalInRow;
-      } else if (rank < worst && rank === Rank.unserved && ++this.rareErrors > 1) this.failures.push(attempt);
+      } else if (rank < worst && rank === Rank.unserved) {
+        this.countAtRare = this.count;
+        if (++this.rareErrors > 1) this.failures.push(attempt);
+      } else if (rank < worst && contradictsEarlierRead(attempt, clients, world.healedNs))
+        this.suspects.push({ attempt, count: this.count });
       [this.normalInRow, this.recoveredNs] = [0, undefined];
     } else {
       this.normalInRow++;
@@ -240,6 +264,7 @@ class KindGoal implements LastingGoal {
   }
 
   brokenNs(): number {
+    this.checkSuspects();
     return this.hung === undefined ? (this.failures.at(-1)?.startNs ?? -Infinity) : Infinity;
   }
 
@@ -252,12 +277,12 @@ class KindGoal implements LastingGoal {
     // The clients may sleep for good.
     if (waitedMs >= recovery.deadlineMs + recovery.defaultMs) return true;
     if (world.hasHadFault && all.count < streakMax) return false;
-    if (this.recoveredNs !== undefined) {
+    if (this.recoveredNs !== undefined && this.count >= (1 + recurrenceFactor) * this.countAtRare) {
       const streak = Math.max(this.normal.streak, this.normalBefore);
       if (failures.length === 0 || this.normalInRow >= streak) return true;
     }
     const isAbandoned = all.count - this.countAtLast > missedIntervalsMax * this.interval;
-    const wasTried = failures.length + this.normalInRow > 0;
+    const wasTried = failures.length + this.normalInRow + this.countAtRare > 0;
     return isAbandoned && (!wasTried || waitedMs >= recovery.deadlineMs);
   }
 
@@ -331,6 +356,17 @@ class KindGoal implements LastingGoal {
         ),
         { kind: 'unchecked' },
       );
+  }
+
+  /** Counts the suspects as rare failures, if the longer baseline has only successes of this kind. */
+  private checkSuspects(): void {
+    const { all, failures } = this;
+    for (const { attempt, count } of this.suspects.splice(0)) {
+      if (all.findLongBaseline()?.outcomes.get(this.kind)?.worst !== Rank.succeeded) return;
+      this.countAtRare = Math.max(this.countAtRare, count);
+      if (++this.unexplainedRejections <= unexplainedRejectionsMax) continue;
+      failures.splice(failures.findLastIndex(({ endNs }) => endNs <= attempt.endNs) + 1, 0, attempt);
+    }
   }
 
   /**

@@ -2,7 +2,8 @@
  * The goal of each supervised process. It may exit as its service's processes do in the baseline:
  *
  *     in the baseline            after the faults
- *     none exits                 it stays up, and is ready
+ *     none exits                 it stays up, finishes its boot, and is ready
+ *     some are still booting     the same, but it may wait in its boot, as a standby does
  *     some exit with 0           it does not keep exiting with an error
  *     some exit with an error    anything, because `mayFail` or a known failure allows that
  */
@@ -11,13 +12,16 @@ import { msg } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
 import { hintDetail, logLineDetail, type Property, type Violation } from '../../trace/violation.ts';
 import { noFailure } from '../machines/process.ts';
-import type { ProcessMachine, SupervisedProcess } from '../machines/process_machine.ts';
+import { ProcessMachine, type SupervisedProcess } from '../machines/process_machine.ts';
 import type { ReadyCheck } from './ready_check.ts';
 import type { World } from '../world/world.ts';
 import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 
-/** The worst exit of each program in a run. A program that is absent never exited. */
-export type NormalExits = ReadonlyMap<string, 'completes' | 'fails'>;
+/** A program's worst exit in a run. `waits` means that it never exited, and was still booting at the end. */
+type Ending = 'waits' | 'completes' | 'fails';
+
+/** The ending of each program in a run. A program that is absent has booted, and never exited. */
+export type NormalExits = ReadonlyMap<string, Ending>;
 
 /** The parts of a run that the goals need. */
 interface ProcessContext {
@@ -44,7 +48,11 @@ function programOf({ lanes }: World, machine: string, process = ''): string {
 
 /** Summarizes the exits of a run so far. */
 export function findNormalExits(world: World): NormalExits {
-  const exits = new Map<string, 'completes' | 'fails'>();
+  const exits = new Map<string, Ending>();
+  for (const machine of world.endpoints.filter((each) => each instanceof ProcessMachine))
+    for (const { name, process } of machine.supervised)
+      if (process?.isBooting === true)
+        exits.set(programOf(world, world.nameOf(machine.number), machine.isShared ? name : ''), 'waits');
   for (const { machine, process, code } of world.exits) {
     const program = programOf(world, machine, process);
     if (exits.get(program) !== 'fails') exits.set(program, code === 0 ? 'completes' : 'fails');
@@ -63,8 +71,8 @@ export function processGoalsOf(context: ProcessContext): LastingGoal[] {
         const name = world.nameOf(machine.number);
         const program = programOf(world, name, machine.isShared ? process.name : undefined);
         // Without a baseline, every exit counts as normal.
-        const normal = baseline === undefined ? 'fails' : baseline.exits.get(program);
-        return goalOf(context, machine, process, normal);
+        const ending = baseline === undefined ? 'fails' : baseline.exits.get(program);
+        return goalOf(context, machine, process, ending);
       }),
     );
 }
@@ -73,9 +81,11 @@ function goalOf(
   context: ProcessContext,
   machine: ProcessMachine,
   process: SupervisedProcess,
-  normal: ReturnType<NormalExits['get']>,
+  ending: Ending | undefined,
 ): LastingGoal {
-  const { world, goals, readyCheck, bootMs } = context;
+  const { world, goals, readyCheck, bootMs, baseline } = context;
+  const normal = ending === 'waits' ? undefined : ending;
+  const isBootOverdue = (): boolean => ending === undefined && process.process?.isBooting === true;
   const name = world.nameOf(machine.number) + (machine.isShared ? `/${process.name}` : '');
   const lastAbnormalExitNs = (): number => {
     const { code = 0, atMs = -Infinity } = process.lastExit ?? {};
@@ -84,12 +94,14 @@ function goalOf(
   const hasEndedForGood = (): boolean => normal === undefined && process.isFinished;
   return {
     get defaultMs() {
-      return goals.defaultMs + bootMs;
+      // In the baseline, the boot may have taken the whole run.
+      return goals.defaultMs + bootMs + (isBootOverdue() ? (baseline?.lengthNs ?? 0) / nsPerMs : 0);
     },
     brokenNs() {
       if (hasEndedForGood()) return Infinity;
       const { host, readiness, isFinished } = process;
       const { nowNs } = world.scheduler;
+      if (isBootOverdue()) return nowNs;
       // The delay before a restart does not count as time in which it has stayed up.
       if (normal === undefined || (lastAbnormalExitNs() > -Infinity && !isFinished))
         return host === null ? nowNs : Math.max(host.startedAtNs, readiness?.notReadyNs ?? -Infinity);
@@ -100,6 +112,7 @@ function goalOf(
     onMissed() {
       if (hasEndedForGood()) reportEnd(context, name, process);
       else if (lastAbnormalExitNs() > world.healedNs) reportCrashLoop(world, name, process);
+      else if (isBootOverdue()) readyCheck.reportUnfinishedBoot(name, machine.number, goals);
       else readyCheck.reportNotReady(name, goals);
     },
   };

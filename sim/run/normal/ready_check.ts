@@ -98,17 +98,24 @@ export class ReadyCheck {
 
   /** Reports that the process with this name is not ready again after the faults. */
   reportNotReady(name: string, goals: RecoveryGoals): void {
-    const { world } = this;
     for (const gated of this.processesOf(this.groups).filter((each) => each.name === name))
-      this.report(
-        gated,
-        about('ready:notAgain').msg(
-          'ready/not-again',
-          '{process} was not ready again {seconds} s into the recovery phase: it did not {condition}',
-          { ...this.fieldsOf(gated), seconds: secondsSince(world, world.healedNs) },
-        ),
-        goals.describeDeadline(),
-      );
+      this.report(gated, describeNotReady(this.world, this.fieldsOf(gated)), goals.describeDeadline());
+  }
+
+  /** Reports that a process without a condition is still booting after the faults (`Process.isBooting`). */
+  reportUnfinishedBoot(process: string, number: number, goals: RecoveryGoals): void {
+    const { world } = this;
+    const [service, machine] = [world.lanes[number]?.group ?? '', world.nameOf(number)];
+    const condition = msg('ready/booted', 'finish its boot');
+    const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
+    world.report(readyProperty, describeNotReady(world, { service, machine, process, condition }), {
+      cause: { service },
+      details: [
+        ...lines.map(({ atNs, text }) => logLineDetail(atNs, machine, text)),
+        ...goals.describeDeadline(),
+      ],
+      evidence: lines.map(({ event }) => event),
+    });
   }
 
   /** Lists the processes of these groups that have a readiness condition. */
@@ -155,6 +162,17 @@ export class ReadyCheck {
 
 function secondsSince({ scheduler }: World, startNs: number): number {
   return Math.round((scheduler.nowNs - startNs) / nsPerSecond);
+}
+
+function describeNotReady(
+  world: World,
+  fields: { service: string; machine: string; process: string; condition: StructuredMessage },
+): StructuredMessage {
+  return about('ready:notAgain').msg(
+    'ready/not-again',
+    '{process} was not ready again {seconds} s into the recovery phase: it did not {condition}',
+    { ...fields, seconds: secondsSince(world, world.healedNs) },
+  );
 }
 
 function describeLastExit(exits: World['exits']): StructuredMessage[] {

@@ -35,6 +35,7 @@ import { reportDeclared, watchInvariant } from '../verdict/properties_hold.ts';
 import type { Baseline } from '../verdict/works_without_faults.ts';
 import type { TestName } from '../workload/test_work.ts';
 import { OpenRequests } from '../normal/open_requests.ts';
+import { longBaselineMs } from '../normal/unexplained_rejections.ts';
 import { type ClientPool, ScriptClients } from '../workload/clients.ts';
 import { DrawnInput } from '../workload/input.ts';
 import { WorkloadPhases } from '../workload/workload_phases.ts';
@@ -48,8 +49,11 @@ export interface RunningService extends ServiceGroup {
   readonly instance: ServiceInstance<unknown, unknown>;
 }
 
+/** The differences of a run without faults from the scenario's baseline. */
+export type BaselineChanges = Pick<RunRequest, 'leftOutTests' | 'durationMs'>;
+
 /** Returns the scenario's baseline, if it has one. The files that it has read become inputs of `user`. */
-export type BaselineFinder = (user: World, leftOutTests?: readonly TestName[]) => Baseline | undefined;
+export type BaselineFinder = (user: World, changes?: BaselineChanges) => Baseline | undefined;
 
 /** The parts of one run, and the facts that one phase leaves for a later one. */
 export class RunParts {
@@ -95,12 +99,15 @@ export class RunParts {
   /** Undefined if a service provides the clients. */
   readonly requests: OpenRequests | undefined;
   private readonly findBaseline: BaselineFinder;
+  /** Whether another run in the middle of this one leaves the variables of its scenario alone. */
+  private readonly hasOwnVariables: boolean;
   private knownBaseline: Baseline | undefined;
 
   /** Starts no machine. Throws UsageError if the request does not fit the scenario. */
   constructor(request: RunRequest, origin: ScenarioOrigin, baselineFor: BaselineFinder) {
     const { source, reload, reloadMachines, sharing, env } = origin;
     this.findBaseline = baselineFor;
+    this.hasOwnVariables = reload !== undefined;
     const { scenario, bugs = [], load = [], durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
     const { primary } = layout;
@@ -203,7 +210,8 @@ export class RunParts {
       settings,
       onTestOutput,
       isServing,
-      baseline: (without?: readonly TestName[]) => (without ? baselineFor(world, without) : this.baseline),
+      baseline: (without?: readonly TestName[]) =>
+        without ? baselineFor(world, { leftOutTests: without }) : this.baseline,
       leftOutTests,
     };
     const program = typeof scenario.workload === 'object' ? scenario.workload.create(context) : undefined;
@@ -248,6 +256,14 @@ export class RunParts {
 
   get baseline(): Baseline | undefined {
     return (this.knownBaseline ??= this.findBaseline(this.world));
+  }
+
+  /** A much longer baseline, if that has passed. It is expensive, so few runs ask for it. */
+  get longBaseline(): Baseline | undefined {
+    if (!this.hasOwnVariables) return undefined;
+    const durationMs = longBaselineMs(this.request.scenario.durationMs);
+    const baseline = this.findBaseline(this.world, { durationMs });
+    return baseline?.passed === true ? baseline : undefined;
   }
 
   /** The time that the boot may take in addition to `durationMs`. */

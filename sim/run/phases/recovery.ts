@@ -185,6 +185,7 @@ function watchRecovery(run: RunParts): ReturnToNormal {
     readyCheck,
     baselineOfControl: () =>
       injectsFaults(scenario) && run.baseline?.passed === true ? run.baseline : undefined,
+    longBaseline: () => run.longBaseline,
     bootMs,
     clients: workload !== undefined && clients instanceof ScriptClients ? clients : undefined,
     program,

@@ -38,6 +38,8 @@ export interface WatchedRun extends Pick<Scenario, 'operationKind'> {
   readonly baseline: Baseline | undefined;
   /** Returns the baseline that has passed, if the scenario has faults although this run has had none. */
   readonly baselineOfControl: () => Baseline | undefined;
+  /** Returns a much longer baseline that has passed, if there is one. */
+  readonly longBaseline: () => Baseline | undefined;
   /** The time for which normal service must last. */
   readonly recoveryMs: number;
   /** The machines whose restarts are left to the runner. */
@@ -63,7 +65,8 @@ export class ReturnToNormal {
     this.lastsMs = baseline === undefined ? 0 : run.recoveryMs;
     const isStalled = !world.hasHadFault && clients && hasStalledKind(world, clients, run.operationKind);
     const normal = isStalled ? run.baselineOfControl() : baseline;
-    this.operations = clients && new OperationGoals(world, goals, clients, normal, run.operationKind);
+    this.operations =
+      clients && new OperationGoals(world, goals, clients, normal, run.operationKind, run.longBaseline);
     this.traffic = baseline && new TrafficGoal(world, goals, baseline.traffic);
     this.watched = this.hold(this.systemGoals());
   }

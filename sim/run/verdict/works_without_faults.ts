@@ -100,15 +100,16 @@ export function findBaseline(
   request: SharedInputs & {
     readonly scenario: CompleteScenario;
     readonly leftOutTests?: readonly TestName[];
+    readonly durationMs?: number | undefined;
   },
   simulate: () => { readonly result: Baseline; readonly world: World },
   user?: World,
 ): Baseline | undefined {
-  const { scenario, imported, knownFailures = [], leftOutTests } = request;
+  const { scenario, imported, knownFailures = [], leftOutTests, durationMs } = request;
   if (!hasBaseline(scenario)) return undefined;
   return cachedRun(
     scenario,
-    JSON.stringify([serviceOverridesOf(request), imported?.length, knownFailures, leftOutTests]),
+    JSON.stringify([serviceOverridesOf(request), imported?.length, knownFailures, leftOutTests, durationMs]),
     simulate,
     user,
   );

@@ -347,6 +347,10 @@ class CallbackProcess<Running extends Program> implements Process {
     [this.host, this.loop, this.group, this.status] = [host, loop, group, status];
   }
 
+  get isBooting(): boolean {
+    return this.program === null;
+  }
+
   get onTerminate(): (() => void) | undefined {
     const job = this.loop.handlers?.onTerminate();
     return job && (() => this.loop.run(job));

@@ -149,6 +149,28 @@ describe('a kind of operation', { tags: 'slow' }, () => {
   });
 
   it.each([
+    [1, []],
+    [Infinity, ['workload/serves-again']],
+  ])('goes on after a late error, which occurs %d times and violates %j', (timesMax, ids) => {
+    let [count, errors] = [0, 0];
+    const write = (atMs: number) =>
+      atMs > 4000 && ++count % 40 === 0 && errors < timesMax ? (errors++, down) : 'ok';
+    expect(idsOf(infoOf(write, { recoveryMs: 5000 }))).toEqual(ids);
+    expect([errors > 0, count >= 160]).toEqual([true, true]);
+  });
+
+  it.each([
+    ['{"ok":false}', ['workload/serves-again']],
+    [' { "id": 1, "success": false }', ['workload/serves-again']],
+    [{ ok: false }, ['workload/serves-again']],
+    ['{"ok":true,"job":{"ok":false}}', []],
+    ['[{"ok":false}]', []],
+    ['{"ok":false', []],
+  ])('that gets 200 with the body %j for good violates %j', (body, ids) => {
+    expect(idsOf(infoOf(failsUntil(Infinity, { status: 200, body })))).toEqual(ids);
+  });
+
+  it.each([
     [Infinity, 'workload/stopped'],
     [20, 'workload/ended-failing'],
   ])('must not stop being served without faults, in a workload of %d rounds', (rounds, messageId) => {
