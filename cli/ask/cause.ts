@@ -9,7 +9,7 @@ import { experimentLines } from '../../sim/report/explanation_text.ts';
 import { hanging } from '../../sim/report/format.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
-import { describeNames } from '../../sim/trace/fingerprint.ts';
+import { describeNames, ownBuildName } from '../../sim/trace/fingerprint.ts';
 import { deferredExperiments, describeUnanswered } from '../../sim/trace/summary/unanswered_text.ts';
 import type { TraceFlags } from '../shared/flags.ts';
 import { loadRecording, prepareRuns } from '../shared/run_selection.ts';
@@ -31,8 +31,10 @@ export function findCause(saved: SavedRun, flags: TraceFlags): Explanation {
   const { request } = loadRecording(saved, flags);
   prepareRuns([request.scenario], request.etcd);
   const failing = runScenario(request);
-  if (failing.info.digest !== info.digest || failing.info.verdict.violations.length === 0) {
-    const changed = changesBetween(info, failing.info);
+  // Even an edit that leaves the run as it was moves the lines that the saved steps cite.
+  const changed = changesBetween(info, failing.info).filter((name) => name !== ownBuildName);
+  const isSame = failing.info.digest === info.digest && failing.info.verdict.violations.length > 0;
+  if (!isSame || changed.length > 0) {
     const edits = changed.length === 0 ? '' : `Changed since then: ${describeNames(changed)}. `;
     const why = describeOtherBuild(info)?.concat(' ') ?? edits;
     throw new UsageError(`${path} no longer replays as it was saved. ${why}Run its test or its seed again.`);
@@ -44,10 +46,15 @@ export function findCause(saved: SavedRun, flags: TraceFlags): Explanation {
   const { explanation, detail } = last?.info ?? {};
   if (explanation === undefined)
     throw new UsageError(`${path}: no replay could explain the failure. Shrink it first, with detcd shrink.`);
-  // A test may have replaced the run meanwhile. A trace with another name has no directory of its own.
-  if (basename(path) === traceFileName && readRunFile(path).info.digest === info.digest)
+  // A test may have replaced the run meanwhile.
+  if (isInOwnDirectory(saved) && readRunFile(path).info.digest === info.digest)
     writeRunFiles(dirname(path), { ...file, info: { ...info, explanation, ...(detail && { detail }) } });
   return explanation;
+}
+
+/** Whether a trace still has its name, and so a report next to it. Results are added to no other. */
+export function isInOwnDirectory({ path }: SavedRun): boolean {
+  return basename(path) === traceFileName;
 }
 
 /** Formats the results of the experiments, and the reason for each that is missing. */

@@ -16,7 +16,7 @@ import { readRun, type SavedRun } from '../shared/saved_run.ts';
 import { withProgress } from '../shared/step_progress.ts';
 import { answerHere } from './answer.ts';
 import { answerLines, type ShownAnswer } from './answer_text.ts';
-import { causeLines, findCause } from './cause.ts';
+import { causeLines, findCause, isInOwnDirectory } from './cause.ts';
 import { checkMoments, earliestShownAs } from './moments.ts';
 
 /** The values of `questionOptions`. */
@@ -100,6 +100,8 @@ function showCause(saved: SavedRun, flags: QuestionFlags): void {
   const { experiments = {}, unanswered = {} } = explanation;
   if (flags.json) printJson({ kind: 'cause', experiments, unanswered });
   else print(causeLines(explanation).join('\n'));
+  if (explanation !== saved.file.info.explanation && !isInOwnDirectory(saved))
+    printError(`${saved.path} is unchanged. To save these results, name the directory of its run.\n`);
 }
 
 /** Returns undefined if the words do not have the question's form. */

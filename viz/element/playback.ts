@@ -41,14 +41,15 @@ export class Playback {
     this.play(!this.isPlaying);
   }
 
-  /** Starts or stops. At the end of the period, it starts from the beginning. */
+  /** Starts or stops. Outside the period, or at its end, it starts from the beginning. */
   play(isPlaying: boolean): void {
     cancelAnimationFrame(this.frame);
     this.isPlaying = isPlaying;
     this.go.textContent = isPlaying ? t`Pause` : t`Play`;
     if (!isPlaying) return;
     this.request(performance.now());
-    if (this.atNs >= this.period.endNs) this.moveTo(this.period.startNs);
+    const { startNs, endNs } = this.period;
+    if (this.atNs < startNs || this.atNs >= endNs) this.moveTo(startNs);
   }
 
   private request(lastMs: number): void {

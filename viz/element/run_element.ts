@@ -21,8 +21,17 @@ const views: Readonly<Record<FigureView, () => Promise<(host: ViewHost) => View>
   steps: async () => (await import('./steps_view.ts')).stepsView,
 };
 
-/** A constructed sheet needs no `style-src` in a content security policy. */
-let sheet: CSSStyleSheet | undefined;
+/** A constructed sheet needs no `style-src` in a content security policy. It works only in its own window. */
+const sheets = new WeakMap<Window, CSSStyleSheet>();
+
+function sheetOf(window: Window & typeof globalThis): CSSStyleSheet {
+  const known = sheets.get(window);
+  if (known !== undefined) return known;
+  const sheet = new window.CSSStyleSheet();
+  sheet.replaceSync(css);
+  sheets.set(window, sheet);
+  return sheet;
+}
 
 /** The view on screen. */
 interface ShownView {
@@ -44,6 +53,7 @@ export class RunElement extends Base implements DetcdRunElement {
   declare to: string;
   declare time: string;
   declare theme: string;
+  readonly #root = this.attachShadow({ mode: 'open' });
   readonly #figure = h('div', {
     class: 'run-figure',
     onkeydown: (event) => this.#onKey(event as KeyboardEvent),
@@ -73,13 +83,12 @@ export class RunElement extends Base implements DetcdRunElement {
   constructor(run?: Promise<RunModel>) {
     super();
     this.#run = run ?? null;
-    if (sheet === undefined) (sheet = new CSSStyleSheet()).replaceSync(css);
-    const root = this.attachShadow({ mode: 'open' });
-    root.adoptedStyleSheets = [sheet];
-    root.append(this.#theme.probe, this.#figure);
+    this.#root.append(this.#theme.probe, this.#figure);
   }
 
   connectedCallback(): void {
+    const window = this.ownerDocument.defaultView;
+    if (window !== null) this.#root.adoptedStyleSheets = [sheetOf(window)];
     // A property that a script has set before the element was defined hides the accessor.
     for (const name of [...attributeNames, 'currentTime'].filter((each) => Object.hasOwn(this, each))) {
       const value: unknown = Reflect.get(this, name);
@@ -166,12 +175,15 @@ export class RunElement extends Base implements DetcdRunElement {
       const key = JSON.stringify([view, period]);
       const makeView = await views[view]();
       if (isStale() || (this.#shown?.model === model && this.#shown.key === key)) return;
+      const [beforeNs, wasPlaying] = [this.#shown === null ? 0 : this.#atNs, !this.paused];
       this.#showMessage('');
       const seek = (atNs: number): void => {
         this.pause();
         this.#moveTo(atNs);
       };
       this.#showView(model, key, makeView({ model, period, theme: this.#theme, seek }));
+      if (this.#atNs !== beforeNs) this.dispatchEvent(new Event('timeupdate'));
+      if (wasPlaying) this.play();
     } catch (error) {
       if (isStale()) return;
       const message = reasonOf(error);

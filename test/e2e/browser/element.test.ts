@@ -143,6 +143,26 @@ describePage('<detcd-run>', (viewer) => {
     await expect.poll(() => page.evaluate('[a.currentTime, a.paused]')).toEqual([0.5, true]);
   });
 
+  it('reports the moment at which it opens, and plays a period that a script has just set', async () => {
+    const { page } = await open(
+      `${scripts}${figure('id="a" src="passed.detcd" time="end"')}
+      <script>seen = []; a.addEventListener('timeupdate', () => seen.push(a.currentTime))</script>`,
+    );
+    await figuresOf(page);
+    expect(await page.evaluate('seen.at(-1) === a.duration')).toBe(true);
+    await page.evaluate(`a.currentTime = 1; a.from = '3s'; a.to = '3.01s'; a.play()`);
+    await expect.poll(() => page.evaluate('[a.currentTime, a.paused]')).toEqual([3.01, true]);
+    expect(await page.evaluate('seen.filter((at) => at > 1 && at < 3)')).toEqual([]);
+  });
+
+  it('keeps its styles when it moves to another document', async () => {
+    const { page } = await open(`${scripts}${figure('src="passed.detcd"')}<iframe id="frame"></iframe>`);
+    await figuresOf(page);
+    const heights = await page.evaluate(`((element) => [frame.contentDocument, document].map(({ body }) =>
+      (body.append(element), element.offsetHeight)))(document.querySelector('detcd-run'))`);
+    expect(heights).toEqual([400, 400]);
+  });
+
   it('points at the right moment, and places its arrows, in a scaled slide', async () => {
     const steps = figure('src="failed.detcd" view="steps" style="width: 700px"');
     const { page } = await open(

@@ -118,10 +118,10 @@ describe('an experiment that a test cannot afford', () => {
     expect(statSync(trace).mtimeMs).toBe(mtimeMs);
   });
 
-  it('is refused after an edit that changes the run', slow, () => {
+  it.each([`console.log('edited');`, '// edited'])('is refused after the edit %s', slow, (edit) => {
     const cwd = projectWith('node', '');
     node(cwd, 'ids.test.mjs');
-    appendFileSync(join(cwd, 'app.cjs'), `console.log('edited');`);
+    appendFileSync(join(cwd, 'app.cjs'), edit);
     expect(node(cwd, detcd, 'show', 'cause')).toMatchObject({
       status: 2,
       stderr: expect.stringMatching(/no longer replays[^]*app\.cjs/),
