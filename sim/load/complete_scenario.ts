@@ -8,7 +8,13 @@ import { describeValue, findProblem, UsageError } from '../base/input.ts';
 import { checkFailoverField } from '../run/phases/failover_groups.ts';
 import { lastProperty } from '../run/properties/property_line.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
-import { discardPromise } from '../run/machines/process.ts';
+import { lastAssertions } from '../run/activity/last_assertion.ts';
+import { returnedFalse } from '../run/machines/thrown.ts';
+import type { WorkloadPhase } from '../run/workload/clients.ts';
+import { parseCallSite } from '../run/world/location.ts';
+import { type Definition, defaultExportOf } from './definitions.ts';
+import { findLastAssertion, findReturn, frameOf } from './workload_ending.ts';
+import { discardPromise, ScenarioCodeError } from '../run/machines/process.ts';
 import type { CompleteScenario, HistoryModel, RunState, Scenario } from '../run/scenario/scenario.ts';
 import { useProjectPaths } from '../host/project_paths.ts';
 import { type CallKind, watched } from '../world/open_call.ts';
@@ -59,13 +65,19 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
     throw new UsageError(`${findField(file, [field])}: ${advice}`, [field]);
   }
   rejectDroppedConditions(file, scenario);
+  if (typeof workload === 'object' && workload.runtime === 'node') {
+    const program: unknown = Reflect.get(workload.options ?? {}, 'program');
+    if (typeof program === 'string') noteLastAssertion(workload, defaultExportOf(program));
+  }
   const { clientRules } = layoutOf(scenario).primary.service;
   return {
     ...guardMethods(file, scenario, ['operationKind', 'metrics']),
     ...watchProperties(scenario),
-    ...(typeof workload === 'function' && { workload: guardScript(file, workload, () => clientRules) }),
-    ...(setup && { setup: guardScript(file, setup, () => clientRules) }),
-    ...(finalReads && { finalReads: guardScript(file, finalReads, () => clientRules) }),
+    ...(typeof workload === 'function' && {
+      workload: guardScript(file, workload, () => clientRules, 'workload'),
+    }),
+    ...(setup && { setup: guardScript(file, setup, () => clientRules, 'setup') }),
+    ...(finalReads && { finalReads: guardScript(file, finalReads, () => clientRules, 'finalReads') }),
     ...(typeof nemesis === 'function' &&
       nemesis.length > 0 && { nemesis: guardScript(file, nemesis, nemesisRules) }),
     ...(model && { model: guardModel(file, model) }),
@@ -83,22 +95,40 @@ function rejectDroppedConditions(file: string, { check, always = {} }: Scenario)
   }
 }
 
+function noteLastAssertion(workload: object, source: Definition | undefined): void {
+  const assertion = source && findLastAssertion(source);
+  const line = assertion && parseCallSite(frameOf(assertion));
+  if (line !== undefined) lastAssertions.set(workload, line);
+}
+
+/** `phase` is that of a client's script, whose result `false` is a failed assertion. */
 function guardScript<Subject>(
   file: string,
   start: (subject: Subject) => Script,
   rulesOf: (subject: object) => CallRules | undefined,
+  phase?: WorkloadPhase,
 ): (subject: Subject) => Script {
-  checkHelperCalls(file, start);
-  return function* (subject) {
+  const source = checkHelperCalls(file, start);
+  const guarded = function* (subject: Subject): Script {
+    let result: unknown;
     try {
       const explain = (error: Error): unknown => withUserLine(file, error);
-      yield* runUserScript(subject as Subject & object, start, rulesOf(subject as object), explain);
+      result = yield* runUserScript(subject as Subject & object, start, rulesOf(subject as object), explain);
     } catch (error) {
       // The script was suspended when the error was created, so its stack lacks the line.
       if (error instanceof PlainYieldError) throw new UsageError(`${findPlainYield(file)}: ${error.message}`);
       throw withUserLine(file, error);
     }
+    if (result !== false || phase === undefined) return;
+    const cause = returnedFalse(phase);
+    // The script has ended, so no stack trace has its line.
+    cause.stack = `${String(cause)}\n${source ? frameOf(findReturn(source)) : ''}`;
+    throw Object.assign(new ScenarioCodeError(`${file}: ${cause.message}`), { stack: cause.stack, cause });
   };
+  // The source of any other function is that of the first generator in it, which need not be the workload.
+  const isGenerator = Reflect.get(start, Symbol.toStringTag) === 'GeneratorFunction';
+  if (phase === 'workload' && isGenerator) noteLastAssertion(guarded, source);
+  return guarded;
 }
 
 /** Returns a copy in which these methods, where present, throw with the user's line. */

@@ -39,6 +39,12 @@ export function definitionOf(tree: SyntaxTree, expression: Node): Definition | u
   return new DefinitionSearch().find(tree, expression);
 }
 
+/** Returns the definition of a module's default export. */
+export function defaultExportOf(path: string): Definition | undefined {
+  const tree = treeOf(path);
+  return tree.nodes[0] && new DefinitionSearch().memberOf({ tree, node: tree.nodes[0] }, 'default');
+}
+
 const isClass = (node: Node): boolean => node.type === 'ClassDeclaration' || node.type === 'ClassExpression';
 
 /** Whether a node is `module.exports` or `exports`. */
@@ -112,7 +118,7 @@ class DefinitionSearch {
     return { tree, node, isInstance: method.type === 'ClassMethod' && !method.static };
   }
 
-  private memberOf(holder: Definition | undefined, key: string | undefined): Definition | undefined {
+  memberOf(holder: Definition | undefined, key: string | undefined): Definition | undefined {
     if (holder === undefined || key === undefined) return undefined;
     const { tree, node, isInstance = false } = holder;
     if (node.type === 'Program') return this.exportOf(tree, node.body, key);

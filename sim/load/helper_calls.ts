@@ -29,9 +29,13 @@ export function findPlainYield(file: string): string {
 
 /**
  * Throws UsageError if a statement of the script, or of a generator that it calls, drops a script unstarted:
- * it only calls `defaultNemesis` or a generator function, or it passes one to `forEach`.
+ * it only calls `defaultNemesis` or a generator function, or it passes one to `forEach`. Returns the script's
+ * source, if it is found.
  */
-export function checkHelperCalls(file: string, script: (...args: never[]) => unknown): void {
+export function checkHelperCalls(
+  file: string,
+  script: (...args: never[]) => unknown,
+): Definition | undefined {
   const found = findScript(file, script);
   const scripts = new Map(found && [[found.node, found.tree]]);
   for (const [node, tree] of scripts)
@@ -45,6 +49,7 @@ export function checkHelperCalls(file: string, script: (...args: never[]) => unk
       if (helper && isGenerator(helper.node) && !isOwnFile(helper.tree.path))
         scripts.set(helper.node, helper.tree);
     }
+  return found;
 }
 
 /** Returns the calls whose result a statement drops. */
@@ -67,6 +72,8 @@ function problemOf(tree: SyntaxTree, call: Call): string | undefined {
   if (isGenerator(callee?.node)) return `${name}(...) does nothing without yield* before it`;
   if (name === 'defaultNemesis' && (callee === undefined || isOwnFile(callee.tree.path)))
     return `${name}(...) does nothing by itself: write yield* defaultNemesis(...)(nemesis)`;
+  if (name === 'asyncModelRun' || name === 'scheduledModelRun')
+    return `a function* cannot wait for ${name}(...): run the commands in a for...of loop, with yield*`;
   const [argument] = name === 'forEach' && callee === undefined ? call.arguments : [];
   const visitor = argument && definitionOf(tree, argument);
   if (visitor === undefined) return undefined;

@@ -204,6 +204,11 @@ export function withTracedCalls(work: () => void): void {
 let trackScript: ScriptTracker | null = null;
 type ScriptTracker = (name: string, args: readonly unknown[], created: Script<unknown>) => Script<unknown>;
 
+/** The name under which `script` tracks the `run` of a command of `fc.commands`. */
+export const commandRun = 'command.run';
+/** `fc.modelRun` puts more frames between the user's line and a command than a stack trace has by default. */
+const commandFramesMax = 30;
+
 /**
  * Wraps a generator function so that calling it without `yield*` in a scenario is reported with the source
  * line.
@@ -286,7 +291,19 @@ export interface ScriptObserver {
 /** A call that has created a script. It has a `site` only if it was traced. */
 type TrackedCall = ScriptCall | { readonly name: string; readonly site?: undefined };
 
-const missingYieldMessage = (name: string): string => `${name}(...) does nothing without yield* before it`;
+function missingYieldMessage(name: string): string {
+  const advice = name === commandRun ? ', which fc.modelRun lacks: run the commands in a for...of loop' : '';
+  return `${name}(...) does nothing without yield* before it${advice}`;
+}
+
+/** Returns the error for a missing `yield*` before the command that is being run. */
+function traceCommand(): ScriptError {
+  const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
+  Reflect.set(Error, 'stackTraceLimit', commandFramesMax);
+  const error = new ScriptError(missingYieldMessage(commandRun));
+  Reflect.set(Error, 'stackTraceLimit', limit);
+  return error;
+}
 
 /** Returns the error to throw for a call whose script has not been started. */
 function errorOf({ name, site }: TrackedCall): Error {
@@ -323,9 +340,13 @@ class UnstartedScripts {
   ): Script<unknown> {
     if (this.calls.size >= unstartedMax) throw this.lastError;
     const isTraced = ++this.callCount <= tracedCallsMax || tracesAllCalls || observer !== undefined;
-    const call = isTraced ? { name, args, site: new ScriptError(missingYieldMessage(name)) } : { name };
+    const isCommand = name === commandRun;
+    const call = isTraced
+      ? { name, args, site: isCommand ? traceCommand() : new ScriptError(missingYieldMessage(name)) }
+      : { name };
     this.calls.set(call, this.waits);
-    return this.start(call, created, observer);
+    // A command is the user's own code, so the observer sees only the calls that it makes.
+    return this.start(call, created, isCommand ? undefined : observer);
   }
 
   private *start(call: TrackedCall, created: Script<unknown>, observer?: ScriptObserver): Script<unknown> {
@@ -363,14 +384,14 @@ export function watchUnstarted(subject: object): () => void {
 /**
  * Runs a user's script, and throws ScriptError if the script forgets a `yield*`. Such a call would do
  * nothing, so the run could pass without testing anything. `subject` is the script's argument: a client or a
- * nemesis. `explain` is applied to the error that `watchUnstarted` throws.
+ * nemesis. `explain` is applied to the error that `watchUnstarted` throws. Returns the script's result.
  */
 export function* runUserScript<Subject extends object>(
   subject: Subject,
   start: (subject: Subject) => Script | undefined,
   rules?: CallRules,
   explain: (error: Error) => unknown = (error) => error,
-): Script {
+): Script<unknown> {
   const observer = observers.get(subject);
   const unstarted = new UnstartedScripts(explain);
   unstartedScripts.set(subject, unstarted);
@@ -387,7 +408,8 @@ export function* runUserScript<Subject extends object>(
   const own = withTracking(() => start(watchCalls(subject, rules, observer)));
   if (own !== undefined && !isScript(own))
     throw new ScriptError('a workload or a nemesis must be a function* that waits with yield*');
-  for (let step = withTracking(() => own?.next()); step?.done === false;) {
+  let step = withTracking(() => own?.next());
+  while (step?.done === false) {
     if (!isWait(step.value))
       throw (
         unstarted.lastError ??
@@ -406,6 +428,7 @@ export function* runUserScript<Subject extends object>(
     step = withTracking(() => own?.next(result));
   }
   if (unstarted.calls.size > 0) throw unstarted.lastError;
+  return step?.value;
 }
 
 function isWait(value: unknown): boolean {

@@ -34,6 +34,11 @@ export function assertionOf(error: Pick<Error, 'name' | 'message'>): string[] | 
   return [...lines, '+ actual - expected', `+ ${dataText(actual)}`, `- ${dataText(expected)}`];
 }
 
+/** Returns the failed assertion for a phase of a workload that has returned false. */
+export function returnedFalse(phase: string): Error {
+  return Object.assign(new Error(`\`${phase}\` returned false`), { name: 'AssertionError' });
+}
+
 /** Returns the further lines of an error's message, such as a diff, as a violation's details. */
 export function detailsOf(lines: readonly string[]): StructuredMessage[] {
   return (lines.length > diffLinesMax ? [...lines.slice(0, diffLinesMax), '...'] : lines).map(verbatim);

@@ -6,6 +6,7 @@ import type { RunInfo } from '../../trace/run_info.ts';
 import type { Property } from '../../trace/violation.ts';
 import { watchUnstarted } from '../../world/script.ts';
 import { findExercised } from '../activity/exercised.ts';
+import { closeLastAssertion } from '../activity/last_assertion.ts';
 import { countOperations, createKindClassifier, kindOf } from '../activity/operation_kinds.ts';
 import { activityOf, countKinds, noteUnloadedFaults, triesOf, workloadOperationsOf } from './activity.ts';
 import { findTransactions } from '../activity/sql_transactions.ts';
@@ -195,9 +196,10 @@ function isIdle(run: RunParts): boolean {
  * Accounts for the scripts that the end of the run has cut off, and throws UsageError for a missing `yield*`.
  * It comes after the user's properties, which may share variables with the scripts.
  */
-function closeScripts({ scriptProgress, scriptedClients }: RunParts): void {
+function closeScripts({ scriptProgress, scriptedClients, world, request }: RunParts): void {
   scriptProgress?.close();
   for (const client of scriptedClients) watchUnstarted(client)();
+  if (world.sizes.clients > 0) closeLastAssertion(world, request.scenario.workload);
 }
 
 /**

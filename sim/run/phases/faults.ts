@@ -22,6 +22,7 @@ import { checkStrategies } from '../../faults/strategy.ts';
 import { resetAtWriteStrategy } from '../../faults/strategies/write_faults.ts';
 import { defaultLinks } from '../../world/network.ts';
 import type { Script } from '../../world/script.ts';
+import { lastAssertions, notingReturn } from '../activity/last_assertion.ts';
 import { ScriptProgress } from '../activity/script_progress.ts';
 import { dataAccessOf } from '../machines/data_access.ts';
 import type { RunParts } from './parts.ts';
@@ -151,7 +152,7 @@ function startWorkload(run: RunParts): void {
     const kept = request.load?.find((each) => each.client === number)?.operations;
     if (typeof workload === 'object') return programScript(program as WorkloadRuntime, 'workload', kept);
     run.scriptedClients.push(client as object);
-    const script = workload(client);
+    const script = lastAssertions.has(workload) ? notingReturn(world, workload(client)) : workload(client);
     return paced(kept ? limitOperations(script, kept, () => world.scheduler.nowNs) : script, world);
   });
 }

@@ -16,6 +16,7 @@
 import { UsageError } from '../../base/input.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import type { RandomStream } from '../../world/random.ts';
+import { commandRun, script } from '../../world/script.ts';
 import { copyData, ProgramError } from '../machines/datagrams.ts';
 import { type InputList, isCommandList, listsIn, partAt, withPart } from './input_lists.ts';
 
@@ -77,6 +78,7 @@ export class DrawnInput {
       // fast-check's candidates have only the commands that it has seen run.
       for (const each of list.commands) each.hasRan = true;
       const items = list.commands.map(({ cmd }) => cmd);
+      for (const each of items) trackRun(each);
       for (const removal of removals)
         if (removal.location.join() === location.join()) items.splice(removal.start, removal.count);
       return { location, items };
@@ -184,6 +186,21 @@ export class DrawnInput {
     const [candidate] = Iterator.from(arbitrary.shrink(drawn.value, drawn.context)).drop(position);
     return candidate && new DrawnInput(arbitrary, candidate, [...path, position], removals);
   }
+}
+
+const trackedRuns = new WeakSet<object>();
+
+/**
+ * Makes a missing `yield*` before a command's `run` a usage error. It changes the command itself, because a
+ * proxy would have neither its identity nor its private fields.
+ */
+function trackRun(command: object): void {
+  const run: unknown = Reflect.get(Object(command), 'run');
+  if (typeof run !== 'function' || trackedRuns.has(run)) return;
+  const value = script(run as () => unknown, commandRun);
+  // `describeCommand` may print the function.
+  trackedRuns.add(Object.assign(value, { toString: () => run.toString() }));
+  Reflect.defineProperty(command, 'run', { value, writable: true, configurable: true });
 }
 
 /** Returns the result of a command's own `toString`, or else its class and its fields. */

@@ -181,6 +181,8 @@ export class World implements Topology {
   readonly memory = new MemoryBudget(this.trace);
   /** @internal */
   readonly openItems = new OpenItems();
+  /** Whether a client's workload has returned. It is kept only for those in `lastAssertions`. */
+  hasWorkloadReturned = false;
   /**
    * The number of `client.log` calls.
    * @internal

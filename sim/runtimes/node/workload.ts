@@ -154,7 +154,10 @@ class WorkloadProcess {
       complete: (operation, ...outcome) => pending.get(operation)?.(...outcome),
       sleep: (phase, ms, then) => clients.get(phase)?.sleep(ms, () => process.invoke(then)),
       log: (phase, topic, fields) => clients.get(phase)?.log(topic, fields),
-      finish: (phase) => clients.get(phase)?.finish(),
+      finish: (phase) => {
+        this.host.world.hasWorkloadReturned ||= phase === 'workload';
+        clients.get(phase)?.finish();
+      },
       rejectUsage(message) {
         throw new UsageError(message);
       },

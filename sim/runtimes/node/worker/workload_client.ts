@@ -5,6 +5,7 @@ import { nearName } from '../../../base/near_name.ts';
 import type { RequestOptions, RequestResult, WorkloadPhase } from '../../../run/workload/clients.ts';
 import { refused } from '../../../run/machines/process.ts';
 import { copyData, copyLogFields } from '../../../run/machines/datagrams.ts';
+import { returnedFalse } from '../../../run/machines/thrown.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import type { AsyncClient } from '../async_client.ts';
 import { startProgram } from '../loader/program.ts';
@@ -41,7 +42,7 @@ export function startWorkload(process: NodeProcess, start: ProgramOptions): void
       // A rejection must end the process, even if a library handles `unhandledRejection`.
       void functions
         .then((all) => all[phase]?.(run.createClient(command[2], random, command[3])))
-        .then(() => run.finish())
+        .then((result) => run.finish(result))
         .catch((error: unknown) => process.exit(1, asError(error), 'workload'));
     }),
   );
@@ -118,10 +119,11 @@ class PhaseRun {
     this.isOver = true;
   }
 
-  finish(): void {
+  finish(result: unknown): void {
     const [callSite] = this.pending;
     if (callSite !== undefined && !this.isOver)
       this.reject(`\`${this.phase}\` returned before this operation ended: is an await missing?`, callSite);
+    if (result === false) throw returnedFalse(this.phase);
     this.hasReturned = true;
     this.send.finish(this.phase);
   }
