@@ -22,7 +22,7 @@ import { timelineLink } from './link.ts';
 import { faultSummary } from '../report/fault_summary.ts';
 import { figureOf } from '../report/figures.ts';
 import { findingsSection } from '../report/findings.ts';
-import { openQuestions } from '../report/open_questions.ts';
+import { openQuestions } from '../debugger/open_questions.ts';
 import { reportHeadline } from '../report/report_headline.ts';
 import { diagramOf, firstSelection, statesAtViolation, windowOfSteps } from '../report/rows.ts';
 import { SequenceDiagram } from '../report/sequence_diagram.ts';

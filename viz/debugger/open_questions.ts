@@ -1,7 +1,7 @@
 /** The report's list of the experiments without a result, and the button that runs the deferred ones. */
 import type { Explanation } from '../../sim/trace/explanation.ts';
 import { deferredExperiments, describeUnanswered } from '../../sim/trace/summary/unanswered_text.ts';
-import { type DebuggedRun, ReplayOutlet, textButton } from '../debugger/parts.ts';
+import { type DebuggedRun, ReplayOutlet, textButton } from './parts.ts';
 import { h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
 
