@@ -154,6 +154,7 @@ function describeLosses(
       ...(sync && { sync }),
       ...(history.wasLie && { wasLie: true }),
       ...(history.wasSyncing && { wasSyncing: true }),
+      ...(loss.isTorn && { wasTorn: true }),
     };
   };
   return needed.length === 0 ? undefined : { lostCount, needed: needed.map(describe) };

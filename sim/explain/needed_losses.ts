@@ -19,6 +19,8 @@ export interface PlacedLoss extends Pick<Loss, 'kind' | 'path'> {
   /** The `crash` event, and the number of earlier ones on its machine. */
   readonly event: number;
   readonly ordinal: number;
+  /** Whether the file has kept a part of its unsynced data. */
+  readonly isTorn: boolean;
 }
 
 /** More needed losses than this name no cause. */
@@ -29,9 +31,10 @@ export function lossesUpTo({ recorder, trace }: Capture, endNs: number): PlacedL
   const crashes = [...recorder.crashes].filter(([event]) => (trace.timesNs[event] as number) <= endNs);
   return [...Map.groupBy(crashes, ([event]) => trace.lanes[event] as LaneId)].flatMap(([lane, own]) =>
     own.flatMap(([event, { losses }], ordinal) =>
-      [...Map.groupBy(losses, ({ kind, path }) => `${kind} ${path}`).values()].map(([{ kind, path }]) => ({
-        kind,
-        path,
+      [...Map.groupBy(losses, ({ kind, path }) => `${kind} ${path}`).values()].map(([loss]) => ({
+        kind: loss.kind,
+        path: loss.path,
+        isTorn: loss.kind === 'contents' && loss.isTorn,
         lane,
         event,
         ordinal,

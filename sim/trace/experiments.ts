@@ -87,6 +87,10 @@ export interface NeededLoss {
   readonly wasLie?: true;
   /** Set if a sync that covers the change had started, so that the program has not left one out. */
   readonly wasSyncing?: true;
+  /**
+   * Set if a part of the unsynced data has survived. The failure may then need the tear, and not the loss.
+   */
+  readonly wasTorn?: true;
 }
 
 /** A condition whose other outcome makes the run pass. It locates the decision, and is no fix. */

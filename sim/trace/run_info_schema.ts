@@ -218,6 +218,7 @@ const neededLoss = z.object({
   sync: citedStep.optional(),
   syncStart: citedStep.optional(),
   wasLie: z.literal(true).optional(),
+  wasTorn: z.literal(true).optional(),
   wasSyncing: z.literal(true).optional(),
 });
 const missingResult = z.enum(['deferred', 'outOfBudget', 'inconclusive', 'notForced']).optional();

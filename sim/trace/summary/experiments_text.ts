@@ -57,10 +57,12 @@ export function describeExperiments(
   return findings;
 }
 
-function describeNeed({ kind, path, machine }: NeededLoss, count: number, neededCount: number) {
+function describeNeed({ kind, path, machine, wasTorn }: NeededLoss, count: number, neededCount: number) {
   const file = { path, machine };
   const loss = {
-    contents: msg('experiment/contents', 'the contents of {path} on {machine}', file),
+    contents: wasTorn
+      ? msg('experiment/torn-contents', 'a part of a write to {path} on {machine}', file)
+      : msg('experiment/contents', 'the contents of {path} on {machine}', file),
     create: msg('experiment/create', 'the creation of {path} on {machine}', file),
     rename: msg('experiment/rename', 'the rename to {path} on {machine}', file),
     remove: msg('experiment/remove', 'the removal of {path} on {machine}', file),
@@ -80,13 +82,16 @@ function describeNeed({ kind, path, machine }: NeededLoss, count: number, needed
       );
 }
 
-function describeHistory({ kind, sync, syncStart, wasSyncing, wasLie }: NeededLoss): StructuredMessage {
+function describeHistory(loss: NeededLoss): StructuredMessage {
+  const { kind, sync, syncStart, wasSyncing, wasLie, wasTorn } = loss;
   if (wasLie) return msg('experiment/lie', 'It was synced, but the syncs of that disk persisted nothing');
   if (syncStart)
     return msg(
       'experiment/early-sync',
       'Its last completed sync began before a change, and does not cover that',
     );
+  // A power loss can tear a write before any program could sync it, so no sync need be missing.
+  if (wasTorn) return msg('experiment/torn', 'The power loss tore it, and left the rest in the file');
   if (wasSyncing) return msg('experiment/syncing', 'The sync of this change had started, but not completed');
   if (kind === 'contents')
     return sync === undefined

@@ -207,6 +207,34 @@ describe('a sync that began before a write', () => {
   });
 });
 
+it('says that a write was torn, and not that a sync is missing', slow, () => {
+  const log = ({ disk, after, log: print }: Machine) => {
+    const text = disk.readText('log');
+    if (text === null) {
+      disk.append('log', '');
+      disk.sync('log', () => after(100, () => disk.append('log', `${'x'.repeat(5000)}\n`)));
+    } else if (text !== '' && !/^x{5000}\n$/.test(text)) print('partial');
+    return {};
+  };
+  const scenario = complete({
+    machines: { store: callback(log, { count: 1 }) },
+    durationMs: 1000,
+    recoveryMs: 0,
+    check: ({ logs }) => none(logs('partial')),
+  });
+  const faultSchedule: ScheduledFault[] = [
+    { atNs: 300e6, kind: 'crash', member: 1, mode: 'tear' },
+    { atNs: 350e6, kind: 'restart', member: 1 },
+  ];
+  const fails = (seed: string): boolean =>
+    !runScenario({ scenario, seed, faultSchedule }).info.verdict.passed;
+  const seed = ['1', '2', '3', '4', '5', '6'].find(fails) ?? expect.fail();
+  const { explanation } = explain({ scenario, seed, faultSchedule }, { hasExperiments: true });
+  expect(describeExperiments(explanation).map(({ statement }) => statement.message)).toContainEqual(
+    expect.stringMatching(/loss of a part of a write to \/log on store\. The power loss tore it/),
+  );
+});
+
 it("says that a lying disk has persisted nothing, and cites the lost entry's write", { tags: 'long' }, () => {
   const given = defineScenario({
     machines: { etcd: etcd({ members: 3 }) },
