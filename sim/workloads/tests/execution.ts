@@ -84,6 +84,8 @@ export class Execution {
   readonly skipReasons: string[] = [];
   /** Whether the process has ended before its remaining tests could start. */
   isCutShort = false;
+  /** Whether the process has ended, so that `results` is complete. */
+  hasEnded = false;
   private readonly running = new Map<string, RunningTest>();
   /** All features that are not simulated, and that the process has tried to use. */
   private readonly unsupported = new Set<string>();
@@ -134,6 +136,7 @@ export class Execution {
       world.after(0, () => {
         this.kill();
         this.onExit(exitCode);
+        this.hasEnded = true;
         world.after(0, onEnd);
       }),
     );

@@ -159,7 +159,7 @@ export class TestReport {
     const { details = [], ...context } = contextOf(file, result);
     const experiment = msg(
       'tests/lost-experiment',
-      'That is a replay in which {read} waits, and every request is served. The test passes if its writes wait too.',
+      'That is a replay in which {read} waits. The test passes if its writes wait too.',
       { read },
     );
     const advice = msg(
@@ -189,7 +189,7 @@ export class TestReport {
   addUnexplainedAnswer(execution: Execution, result: TestResult): void {
     const message = msg(
       'tests/unexplained-answer',
-      '{test} failed during the faults although its requests were served, and no replay shows whether data was lost',
+      '{test} failed on a response during the faults, and no replay shows whether data was lost',
       { test: describeTest(execution.step.file, result.name) },
     );
     this.warnAt(result, message, { kind: 'unchecked' });

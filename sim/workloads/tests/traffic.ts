@@ -16,6 +16,8 @@ export interface TestRequest {
   readonly event: number;
   /** It is `unserved` until it has ended. */
   outcome: 'succeeded' | 'rejected' | 'unserved';
+  /** The status of its HTTP response, once it has one. */
+  httpStatus?: number | undefined;
   /** Whether the run had had a fault when it ended. */
   followsFault: boolean;
 }
@@ -73,6 +75,7 @@ export class Traffic implements CallObserver {
         request.outcome = isRejection ? 'rejected' : 'succeeded';
       if (httpStatus !== undefined) complete({ status: 'ok', response: { status: httpStatus } });
       else complete(isAnswer ? { status: 'ok', response: text } : { status: 'unknown' }, text);
+      request.httpStatus = httpStatus;
       request.followsFault = world.hasHadFault;
     };
   }

@@ -41,6 +41,10 @@ export async function runNodeTestFile(test: TestProcess): Promise<void> {
   await test.process.own(nodeTestOf).finish();
   // Unlike Jest and vitest, Node's runner fails a file for an assertion that fails after its test.
   await test.awaitIdle();
+  // It also fails a file that sets an exit code. After an uncaught error, the runner has set one itself.
+  const code = Number(test.process.api.exitCode ?? 0);
+  if (code !== 0 && !test.hasUncaught)
+    test.listener.onFileFailure({ lines: [`it set \`process.exitCode\` to ${code}`] });
 }
 
 class NodeTest {

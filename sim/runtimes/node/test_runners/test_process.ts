@@ -38,6 +38,8 @@ export class TestProcess {
   readonly listener: Omit<TestCalls, 'isServing'>;
   /** See `TestFailure.ignoredOption`. */
   ignoredOption: string | undefined;
+  /** Whether `catchUncaught` has failed the file. */
+  hasUncaught = false;
   private hasStarted = false;
   /** The missing feature that was called since the last result. */
   private unsupported: string | undefined;
@@ -107,6 +109,7 @@ export class TestProcess {
   catchUncaught(): void {
     for (const event of ['uncaughtException', 'unhandledRejection'])
       this.process.api.on(event, (error) => {
+        this.hasUncaught = true;
         this.onUncaught(error);
         this.listener.onFileFailure(this.failureOf(error));
       });

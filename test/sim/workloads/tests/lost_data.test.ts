@@ -23,6 +23,9 @@ const writeAndRead = (read = "(await call('GET', name)).text") =>
   `it('reads', { timeout: 5000 }, async () => {
     const name = '/' + Math.random(); await call('PUT', name); ${sleep}
     assert.equal(${read}, 'found'); });`;
+const readInHook = (method = 'GET') =>
+  `const name = '/' + Math.random(); it('writes', async () => { await call('PUT', name); ${sleep} });
+  after(async () => assert.equal((await call('${method}', name)).text, 'found'));`;
 const scenarioOf = (api: string, body: string, fields: Scenario) =>
   suiteOf({ 'api.mjs': server(api, top), 'a.test.mjs': nodeTest(body) }, fields);
 
@@ -44,10 +47,30 @@ describe('a server that forgets a write', { tags: 'slow' }, () => {
     expect(infoOf(scenarioOf(inMemory, writeAndRead(), fields)).verdict.violations).toMatchObject(lost);
   });
 
+  it.each([
+    ['at once', restart('kill')],
+    ['after an outage', restart('kill', 1000)],
+  ])('fails the test whose read gets a 500 %s', (_, fields) => {
+    const { verdict } = infoOf(scenarioOf(inMemory.replace('404', '500'), writeAndRead(), fields));
+    expect(verdict.violations).toMatchObject(lost);
+  });
+
+  it.each(['404', '500'])('fails the file whose hook gets a %s', (status) => {
+    const { verdict } = infoOf(scenarioOf(inMemory.replace('404', status), readInHook(), restart('kill')));
+    expect(verdict.violations).toMatchObject([{ id: 'tests/no-lost-data', cause: { test: '' } }]);
+  });
+
+  it('is named as unchecked if a hook reads with a POST', () => {
+    const info = infoOf(scenarioOf(inMemory, readInHook('POST'), restart('kill')));
+    expect(notesOf(info)).toEqual(['tests/unexplained-answer']);
+  });
+
   it('fails a test that reads at once, on the connection of its write', () => {
     const body = writeAndRead().replace(sleep, '');
     const fields: Scenario = {
       clients: 1,
+      // The kill is in the second round.
+      durationMs: 4000,
       *nemesis(nemesis) {
         yield* nemesis.sleep(500);
         yield* nemesis.untilBoundary({ machine: 'api', kind: 'send' });
@@ -93,6 +116,22 @@ describe('a server that keeps its data', { tags: 'slow' }, () => {
 
   it('passes if a read is refused', () => {
     expect(notesWith(onDisk, writeAndRead(), restart('kill', 1000))).toEqual([]);
+  });
+
+  it('passes if a read gets a 500 during an outage', () => {
+    expect(notesWith(warmsUp.replace("'old'", '500'))).toEqual([]);
+  });
+
+  it('passes if the first reads after the recovery get a 500, as on dead connections', () => {
+    // A write replaces the connections, so the control passes.
+    const api = `globalThis.dead ??= isRestart ? 10 : 0; if (method === 'PUT') dead = 0;
+      if (dead-- > 0) return 500; ${onDisk}`;
+    expect(notesWith(api)).toEqual(['tests/unexplained-answer']);
+  });
+
+  it("passes if a hook's read is refused or stale", () => {
+    expect(notesWith(onDisk, readInHook(), restart('kill', 1000))).toEqual([]);
+    expect(notesWith(warmsUp, readInHook())).toEqual(['tests/stale-answer']);
   });
 
   it('gets one note for its stale answers', () => {

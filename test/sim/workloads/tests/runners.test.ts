@@ -37,12 +37,21 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
   it.each([
     ['an assertion', `it('t', () => assert.equal(1, 2));`, 't'],
     ['an exit', `it('t', () => process.exit(0));`, 't'],
+    ['an exit code', `it('t', () => { process.exitCode = 1; });`, ''],
     ['a hang', `it('t', () => new Promise(() => {}));`, 't'],
     ['the last hook', `it('t', () => {}); after(() => assert.fail());`, ''],
     ['an import', `import './missing.js';`, ''],
   ])('reports %s without faults', (_, body, test) => {
     const { verdict } = infoOf(suiteOf({ 'a.test.mjs': nodeTest(body) }));
     expect(verdict.violations).toMatchObject([{ id: 'tests/pass', cause: { file: 'a.test.mjs', test } }]);
+  });
+
+  it.each([
+    ['node:test', 'process.exitCode = 1; process.exitCode = 0;'],
+    ['vitest', 'process.exitCode = 1;'],
+  ])('passes a file of %s that runs `%s`', (runner, body) => {
+    const file = `import { it } from '${runner}'; it('t', () => { ${body} });`;
+    expect(infoOf(suiteOf({ 'a.test.mjs': file })).verdict.passed).toBe(true);
   });
 
   it.each(['node:test', 'vitest'])('gives every test of %s a result without faults', (runner) => {
