@@ -78,7 +78,7 @@ export class HttpConnection {
       signal?.addEventListener('abort', this.onAbort);
       if (this.socket.connecting) this.failAfter(connectMsMax, 'connectTimeout');
       else this.failAfter(silenceMsMax, 'headTimeout');
-      this.socket.write(request);
+      this.socket.ref().write(request);
     });
   }
 
@@ -128,7 +128,8 @@ export class HttpConnection {
     response.body.push(null);
     const idleMs = idleMsAfter(response.head);
     if (!isPersistent(response.head) || idleMs <= 0 || this.socket.writableLength > 0) return this.close();
-    this.socket.resume();
+    // As in undici, an idle connection keeps no process alive.
+    this.socket.unref().resume();
     this.timer = startDefaultTimer(() => this.close(), idleMs);
   }
 

@@ -34,7 +34,7 @@ describe('after a restart', { tags: 'slow' }, () => {
 
   it.each([
     ['a wrong answer that ends just before the deadline', "process.uptime() < 58 ? 'wrong' : 'right'"],
-    ['errors that end only after many requests', "++count < 25 ? 500 : 'right'"],
+    ['errors that end only after many requests', "++count < 40 ? 500 : 'right'"],
   ])('%s passes', (_, answer) => {
     const info = run(answer);
     expect(outcomesOf(info)[0]?.failed).toBeGreaterThan(5);

@@ -69,8 +69,6 @@ describe('a server that forgets a write', { tags: 'slow' }, () => {
     const body = writeAndRead().replace(sleep, '');
     const fields: Scenario = {
       clients: 1,
-      // The kill is in the second round.
-      durationMs: 4000,
       *nemesis(nemesis) {
         yield* nemesis.sleep(500);
         yield* nemesis.untilBoundary({ machine: 'api', kind: 'send' });
