@@ -1,7 +1,7 @@
 /**
  * Encodes and decodes the binary trace file. Its version is in sim/base/stored_formats.ts.
  *
- *     "detcdtrc" | u32 version | sections, each: u32 length, bytes, u32 crc32c(bytes)
+ *     "detcdtrc" | u32 version | sections, each: u32 length, bytes, u32 crc32c(version, bytes)
  *
  * Every u32 is little-endian. The sections are, in order:
  *
@@ -72,7 +72,12 @@ export function encodeRunFile(file: RecordedRun): Uint8Array {
 function section(out: VarintWriter, bytes: Uint8Array): void {
   out.bytes(u32(bytes.length));
   out.bytes(bytes);
-  out.bytes(u32(crc32c(0, bytes)));
+  out.bytes(u32(checksumOf(bytes, storedFormats.trace.version)));
+}
+
+/** From version 7 on, a checksum continues from the version, so that a damaged version is noticed too. */
+function checksumOf(bytes: Uint8Array, version: number): number {
+  return crc32c(version < 7 ? 0 : version, bytes);
 }
 
 function u32(value: number): Uint8Array {
@@ -214,8 +219,8 @@ function readSections(bytes: Uint8Array, verify: boolean): { version: number; se
     const length = readU32(bytes, at, name);
     const body = bytes.subarray(at + 4, at + 4 + length);
     const sum = readU32(bytes, at + 4 + length, name);
-    if (verify && crc32c(0, body) !== sum) {
-      const computed = crc32c(0, body).toString(16);
+    if (verify && checksumOf(body, version) !== sum) {
+      const computed = checksumOf(body, version).toString(16);
       throw new TraceFormatError(
         msg('trace/wrong-checksum', 'damaged in section "{section}": expected crc {sum}, found {computed}', {
           section: name,

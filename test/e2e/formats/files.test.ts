@@ -249,7 +249,7 @@ describe('data from a newer release is refused by name', () => {
   it('stored failures, which may state their version', () => {
     const read = (file: object) => [...readFailures(join(project({ file: JSON.stringify(file) }), 'file'))];
     expect(() => read({ $version: 99, tests: {} })).toThrow(newer('file of stored failures'));
-    expect(() => read({ $version: 'one' })).toThrow('to have format version 1-3, found "one"');
+    expect(() => read({ $version: 'one' })).toThrow('to have format version 1-4, found "one"');
     expect(read({ $version: 1, a: ['7'] })).toEqual([['a', ['7']]]);
     expect(read({ $version: ['7'] })).toEqual([['$version', ['7']]]);
   });

@@ -163,7 +163,7 @@ describe('the report of a swarm', () => {
     ],
     [
       resultsText([]).replace('"version":2', '"version":9'),
-      'r.jsonl: a newer release of detcd wrote this file of swarm results, in format version 9. This release reads up to version 4: upgrade detcd',
+      'r.jsonl: a newer release of detcd wrote this file of swarm results, in format version 9. This release reads up to version 5: upgrade detcd',
     ],
   ])('rejects a malformed file with a precise message', (text, message) => {
     expect(() => parseResults('r.jsonl', text)).toThrow(message);
