@@ -54,7 +54,7 @@ describe('a trace of c9e1ce23 in which all members crash', () => {
     expect(withFigures(model, builtInFaults).info).toEqual(file.info);
     expect(withFigures(decodeRunFile(encodeRunFile(file)), builtInFaults).info).toEqual(file.info);
     const lines = [...jsonLines(file)].join('').split('\n');
-    expect(JSON.parse(lines[0] ?? '')).toMatchObject({ version: 4, info: { summary: file.info.summary } });
+    expect(JSON.parse(lines[0] ?? '')).toMatchObject({ version: 5, info: { summary: file.info.summary } });
     const reader = new JsonLinesReader();
     for (const line of lines) reader.take(line);
     expect(withFigures(reader.finish(), builtInFaults).info).toEqual(file.info);
