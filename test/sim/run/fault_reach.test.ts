@@ -48,9 +48,9 @@ it.for<[string, (nemesis: Nemesis) => unknown]>([
   expect([activityOf(inject, 1500).faults, activityOf(inject, 3000).faults]).toEqual([{}, { [family]: 1 }]);
 });
 
-it('a slow disk does not reach a blocking sync, which takes no time', { tags: 'slow' }, () => {
+it('a slow disk reaches a blocking sync', { tags: 'slow' }, () => {
   const source = `setInterval(() => require('fs').appendFileSync('/data/a', 'x', { flush: true }), 100)`;
-  expect(activityOf(slowDisk, 3000, source).faults).toEqual({});
+  expect(activityOf(slowDisk, 3000, source).faults).toEqual({ slowDisk: 1 });
 });
 
 it('a test whose faults all reached nothing is inconclusive', { tags: 'slow' }, () => {
