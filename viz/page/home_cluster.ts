@@ -12,6 +12,7 @@ import { LiveRun } from '../live/live_run.ts';
 import { t } from '../model/text.ts';
 import { advancePlayback } from '../panels/stage_pace.ts';
 import { newsAt } from '../panels/stage_news.ts';
+import '../style/stage.css';
 
 type Tool = 'crash' | 'partition' | 'pause';
 
